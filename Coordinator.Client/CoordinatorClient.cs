@@ -75,7 +75,8 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual CoordinatorLocks Locks { get; }
 
     /// <summary>
-    /// Gets the operations for reader-writer locks, which share their names with <see cref="Locks"/>.
+    /// Gets the operations for reader-writer locks. A reader-writer lock and an exclusive lock (see
+    /// <see cref="Locks"/>) with the same name are the same lock.
     /// </summary>
     public virtual CoordinatorReaderWriterLocks ReaderWriterLocks { get; }
 
@@ -97,14 +98,14 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual CoordinatorConfiguration Configuration { get; }
 
     /// <summary>
-    /// Gets the operations for scheduled jobs, whose runs are each started by one instance of an application.
+    /// Gets the operations for scheduled jobs. Each run of a job is started by only one instance of the application.
     /// </summary>
     public virtual CoordinatorJobs Jobs { get; }
 
     /// <summary>Gets the operations for inspecting and changing the peers of the cluster's groups.</summary>
     public virtual CoordinatorCluster Cluster { get; }
 
-    /// <summary>The test platform, or <see langword="null"/> for the real machine.</summary>
+    /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
     internal IClientPlatform? Platform => _groups?.Options.Platform;
 
     /// <inheritdoc cref="CoordinatorClientOptions.IsOverGrains"/>
@@ -118,7 +119,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// <remarks>After a session is lost, the next request that needs a session opens a new one.</remarks>
     public virtual long? SessionId => _groups?.SessionIdOf(Scope.OnlyGroup);
 
-    /// <summary>Gets the ID of the session that new requests for a name use.</summary>
+    /// <summary>Gets the ID of the session that new requests for the specified resource or key use.</summary>
     /// <remarks>
     /// Session IDs are unique only within a group. Compare the result only with IDs that were read for names in the
     /// same namespace.

@@ -26,19 +26,20 @@ public sealed class CoordinatorClientOptions
     public TimeSpan SessionTtl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Gets or sets the maximum duration of a read or write, and the maximum time that an acquire can go without
-    /// reaching the cluster.
+    /// Gets or sets the timeout for a read or write. It is also the maximum time that an acquire request continues
+    /// while the cluster is unreachable.
     /// </summary>
     /// <value>A positive time of at most one day. The default is 10 seconds.</value>
     /// <remarks>
-    /// The wait for a lock has its own limit and does not count. When that wait ends, or for a single try, the cluster
-    /// has one fifth of this timeout to respond, but at least 2 seconds.
+    /// Time spent waiting for a lock has its own limit and does not count toward this timeout. When that wait ends, or
+    /// if the request does not wait at all, the client allows the cluster one fifth of this timeout to respond, but at
+    /// least 2 seconds.
     /// </remarks>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Gets or sets the fraction of the TTL by which the client considers its session lost before the cluster expires
-    /// it.
+    /// Gets or sets a safety margin, as a fraction of <see cref="SessionTtl"/>. The client considers its session lost
+    /// this much earlier than the cluster expires it.
     /// </summary>
     /// <value>At least 0 and less than 0.5. The default is 0.01.</value>
     /// <remarks>
@@ -47,7 +48,8 @@ public sealed class CoordinatorClientOptions
     public double DriftMarginRatio { get; set; } = 0.01;
 
     /// <summary>
-    /// Gets or sets the fixed time by which the client considers its session lost before the cluster expires it.
+    /// Gets or sets a fixed safety margin. The client considers its session lost this much earlier than the cluster
+    /// expires it.
     /// </summary>
     /// <value>From zero to a quarter of <see cref="SessionTtl"/>. The default is 20 milliseconds.</value>
     /// <remarks>This time is added to the margin from <see cref="DriftMarginRatio"/>.</remarks>
@@ -62,20 +64,24 @@ public sealed class CoordinatorClientOptions
     /// from others.
     /// </summary>
     /// <value>The default is <see langword="null"/>.</value>
-    /// <remarks>A rollout of settings can target the instances with a label first.</remarks>
+    /// <remarks>
+    /// New settings can be rolled out to the instances with a specific label before they reach all instances.
+    /// </remarks>
     public string? Labels { get; set; }
 
-    /// <summary>Gets or sets the maximum number of open requests in one group.</summary>
+    /// <summary>
+    /// Gets or sets the maximum number of requests that the client can have in progress for one group.
+    /// </summary>
     /// <value>From 1 to 1,024. The default is 1,024.</value>
     /// <remarks>
-    /// The same limit applies separately to acquires that wait at the server. Further acquires wait in the client, and
-    /// still get a lock that is free.
+    /// The same limit applies separately to acquire requests that wait at the server. Additional acquire requests wait
+    /// in the client, but they still succeed if their lock is free.
     /// </remarks>
     public int OpenRequestsMax { get; set; } = 1024;
 
     /// <summary>
-    /// Gets or sets a value indicating whether waits that would deadlock are rejected, for acquires that do not set
-    /// <see cref="AcquireOptions.RefusesDeadlock"/>.
+    /// Gets or sets a value indicating whether an acquire request is rejected if waiting would cause a deadlock. This
+    /// setting applies to requests that do not set <see cref="AcquireOptions.RefusesDeadlock"/>.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
     public bool RefusesDeadlocks { get; set; }
@@ -149,13 +155,14 @@ public sealed class CoordinatorClientOptions
     internal bool IsWithinProcess { get; set; }
 
     /// <summary>
-    /// Whether <see cref="OpenSocket"/> uses grain calls, so that the cluster is unreachable until the application's
-    /// Orleans has started.
+    /// Whether <see cref="OpenSocket"/> connects through Orleans grain calls. If so, the cluster is unreachable until
+    /// the application has started its Orleans client or silo.
     /// </summary>
     internal bool IsOverGrains { get; set; }
 
     /// <summary>
-    /// The test platform that replaces the real machine, together with its <see cref="TimeProvider"/>.
+    /// The simulated environment in which a test runs the client, or <see langword="null"/> in production. It is set
+    /// together with <see cref="TimeProvider"/>.
     /// </summary>
     internal IClientPlatform? Platform { get; set; }
 
@@ -216,12 +223,12 @@ public sealed class CoordinatorClientOptions
         }
     }
 
-    /// <summary>Creates a copy of these options for an explicit session.</summary>
+    /// <summary>Creates a copy of these options for a session that the user creates explicitly.</summary>
     internal CoordinatorClientOptions ForSession(TimeSpan? ttl, string? metadata)
     {
         TimeSpan sessionTtl = ttl ?? SessionTtl;
         CoordinatorClientOptions options = Copy([.. Endpoints], sessionTtl, metadata ?? ClientName, isSingleSession: true);
-        // The margin was chosen for the client's TTL and can be too large for this one.
+        // The drift margin was chosen for the client's session TTL and can be too large for the TTL of the new session.
         if (options.DriftMargin > sessionTtl / 4)
             options.DriftMargin = sessionTtl / 4;
         return options.Validated();

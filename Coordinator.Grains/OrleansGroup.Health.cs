@@ -31,9 +31,9 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Returns whether the silo is still waiting for the group's peers after startup. The peers of a stopped silo soon
-    /// move to other silos. The wait is limited, because the silo can serve without a peer that cannot start, for
-    /// example because its database is unavailable.
+    /// Returns whether the silo is still waiting for the group's peers to run after startup. The wait is normally
+    /// short, because the peers of a stopped silo soon move to other silos. It has a time limit, because the silo can
+    /// serve requests even if one peer cannot start, for example because that peer's database is unavailable.
     /// </summary>
     public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersPatience;
 

@@ -8,8 +8,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Implements <see cref="IPeerHost"/> for the Orleans host, where a location is a database. The leader's silo can reach
-/// every database, so it creates and deletes peers directly.
+/// Implements <see cref="IPeerHost"/> for the Orleans host, where the storage location of a peer is a database. The
+/// leader's silo can reach every database, so it creates and deletes peers directly.
 /// </summary>
 internal sealed partial class OrleansGroup : IPeerHost
 {
@@ -19,8 +19,8 @@ internal sealed partial class OrleansGroup : IPeerHost
     private readonly ConcurrentDictionary<PeerId, (long At, bool IsGone)> _gone = [];
 
     /// <summary>
-    /// The peers that are known to have left. They are cached because no silo can report departures during a leader
-    /// change.
+    /// The peers that are known to have left the group. They are cached because no silo reports which peers have left
+    /// while a new leader is being elected.
     /// </summary>
     private readonly ConcurrentDictionary<PeerId, bool> _left = [];
 
@@ -123,7 +123,8 @@ internal sealed partial class OrleansGroup : IPeerHost
     }
 
     /// <summary>
-    /// Describes a member that no silo reports. Only the leader's silo checks the databases for such members.
+    /// Describes a member for which no silo reports a status. Only the leader's silo checks whether such a member is
+    /// still in its database.
     /// </summary>
     public AbsentPeer DescribeAbsent(MemberFact member)
     {
@@ -154,7 +155,8 @@ internal sealed partial class OrleansGroup : IPeerHost
         {
             if (FindHosted(left) is not { } hosted)
                 Forget(left);
-            // The reconciler stops a peer that is still running, after deleting its rows.
+            // Deactivate the grain only if its peer is not running. A running peer is stopped by the
+            // MembershipReconciler after its rows have been deleted.
             else if (hosted.Loop is null)
                 _ = Task.Run(() => hosted.LeaveAsync(PeerLoop.HasLeft));
         }
@@ -173,7 +175,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             _others.Forget(location);
             _others.List(Members());
         }
-        // Another peer may be stored at the same location.
+        // Publish the location's status again, because another peer may still be stored there.
         Publish(location);
     }
 

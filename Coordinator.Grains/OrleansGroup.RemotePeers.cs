@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 internal sealed partial class OrleansGroup
 {
     /// <summary>
-    /// How long a leader can go unreported before its quiesced followers forget it. A new leader is reported within one
-    /// or two polling rounds.
+    /// How long idle followers keep their leader although no silo reports that leader. A new leader is reported within
+    /// one or two polling intervals.
     /// </summary>
     private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(1);
 
@@ -70,8 +70,8 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Handles a peer that is no longer reported. If it was the leader and is still alive, its followers campaign
-    /// unsuccessfully and then find it again.
+    /// Handles a peer that no silo reports any longer. If it was the leader, its local followers start an election. If
+    /// that leader is in fact alive, the election fails and the followers resume following it.
     /// </summary>
     private void Lost(PeerId peer)
     {
@@ -83,7 +83,7 @@ internal sealed partial class OrleansGroup
         }
     }
 
-    /// <summary>Marks the local peers as stopping, so that no more leaderships are transferred to them.</summary>
+    /// <summary>Marks the local peers as stopping, so that leadership is no longer transferred to them.</summary>
     public void PublishStopping()
     {
         foreach (HostedPeer hosted in HostedPeers)
@@ -91,10 +91,14 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Makes quiesced local followers forget a leader that no silo reports (rule 24). They expect no heartbeats, and
-    /// this host has no link that closes when the leader's silo fails. If the leader is still alive, they campaign
-    /// unsuccessfully and then find it again. Call this method periodically, and not concurrently.
+    /// Makes idle (quiesced) local followers forget a leader that no silo reports (safety rule 24). Call this method
+    /// periodically, and not concurrently.
     /// </summary>
+    /// <remarks>
+    /// Idle followers expect no heartbeats, and the Orleans host has no connection that closes when the leader's silo
+    /// fails, so they would not notice the failure otherwise. If the leader is in fact alive, their election fails and
+    /// they resume following it.
+    /// </remarks>
     public void LookForLeader()
     {
         PeerId missing = default;
@@ -128,7 +132,7 @@ internal sealed partial class OrleansGroup
 
     /// <summary>
     /// Transfers leadership if the leader is local, and stops the peers. Call this method while the other peers are
-    /// still reachable (rule 26).
+    /// still reachable (safety rule 26).
     /// </summary>
     public async Task StopPeersAsync()
     {
@@ -186,7 +190,8 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Returns the peer that receives requests for the location, which is the leader if it is stored there.
+    /// Returns the peer to which requests for a storage location are forwarded. This is the leader if it is stored
+    /// there, or otherwise the first peer at that location.
     /// </summary>
     private PeerId PeerAt(string location)
     {
@@ -202,7 +207,7 @@ internal sealed partial class OrleansGroup
         return found;
     }
 
-    /// <summary>Forwards a request without retrying, because a failed call may have been executed (rule 15).</summary>
+    /// <summary>Forwards a request without retrying, because a failed call may have been executed (safety rule 15).</summary>
     private async Task<ForwardedAnswer> ForwardAsync(string location, ForwardedRequest request, CancellationToken abandoned)
     {
         try

@@ -12,12 +12,12 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// One group in a silo of an Orleans cluster. It tracks the peers whose grains are active locally and the reports of
+/// One group in a silo of an Orleans cluster. It tracks the peers whose grains are active locally and the status of the
 /// peers on other silos.
 /// </summary>
 /// <remarks>
-/// A peer that runs here can also be running elsewhere. The epoch in its row fences off all activations but one (rules
-/// 2 to 6).
+/// Orleans can activate the same peer on two silos at once. The epoch in the peer's row ensures that only one of these
+/// activations can write or serve linearizable reads (safety rules 2 to 6).
 /// </remarks>
 internal sealed partial class OrleansGroup : IAsyncDisposable
 {
@@ -69,7 +69,8 @@ internal sealed partial class OrleansGroup : IAsyncDisposable
     /// <summary>Starts hosting a peer whose grain was activated on this silo.</summary>
     public HostedPeer StartHosting(PeerKey key, Action<string> leave, Action<SiloAddress> move)
     {
-        // If an earlier activation is still stopping, the new epoch fences it off.
+        // An earlier activation of the peer may still be stopping. That is safe, because the new activation increments
+        // the epoch, which makes the earlier activation's writes fail.
         var hosted = new HostedPeer(this, key, leave, move, _log);
         _hostedPeers[key.Peer] = hosted;
         hosted.Start();

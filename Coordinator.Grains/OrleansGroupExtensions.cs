@@ -56,12 +56,12 @@ internal static class OrleansGroupExtensions
 }
 
 /// <summary>
-/// Connects the groups to the silo lifecycle. It installs the tables before anything reads them, and starts the groups
-/// once the silo is a cluster member.
+/// Connects the groups to the Orleans silo lifecycle. It installs the database tables before anything reads them, and
+/// starts the groups once the silo is a cluster member.
 /// </summary>
 /// <remarks>
-/// On shutdown, leadership is transferred first (rule 26). Orleans then deactivates all grains, including the peers.
-/// The groups are disposed last, when no grain can use them anymore.
+/// On shutdown, leadership is transferred first (safety rule 26). Orleans then deactivates all grains, including the
+/// peers. The groups are disposed last, when no grain can use them anymore.
 /// </remarks>
 internal sealed class OrleansGroupLifecycle(
     OrleansGroups groups, OwnMembershipMonitor standing, PeerSupervisor supervisor, PeerBalancer balancer, IServiceProvider services,

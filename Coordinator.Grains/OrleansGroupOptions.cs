@@ -37,8 +37,8 @@ public sealed record OrleansGroupOptions
     public string? Url { get; init; }
 
     /// <summary>
-    /// Gets the number of groups. Names are assigned to groups by namespace. The number is fixed at bootstrap and must
-    /// match the stored value (rule 21). The default is 1.
+    /// Gets the number of Raft groups. Each lock and key is assigned to a group by its namespace. The number is fixed
+    /// at bootstrap and must match the stored value (safety rule 21). The default is 1.
     /// </summary>
     public int Groups { get; init; } = 1;
 
@@ -68,7 +68,8 @@ public sealed record OrleansGroupOptions
 
     /// <summary>
     /// Gets a value indicating whether the peer databases are accepted as they are, regardless of any evidence of a
-    /// rollback. Set it for a single start of all silos, to save the data in the databases.
+    /// rollback. Set it on all silos for a single start, so that you can save a snapshot of the data that the databases
+    /// still contain.
     /// </summary>
     public bool TrustStorage { get; init; }
 
@@ -80,8 +81,8 @@ public sealed record OrleansGroupOptions
     /// </summary>
     /// <remarks>
     /// Set this option only for the first start, either on all silos or on one silo that starts before the others. A
-    /// silo does not start its groups if it finds a cluster that was created from something else, or one that an
-    /// earlier start restored and that no silo is running.
+    /// silo does not start its groups if its databases contain a cluster that was not restored from these snapshots. It
+    /// also does not start them if an earlier start already restored the cluster and no other silo is running it.
     /// </remarks>
     public ClusterRestore? Restore { get; init; }
 
@@ -89,8 +90,8 @@ public sealed record OrleansGroupOptions
     public TimeSpan LeaderTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Gets how long a silo waits for another peer to take over leadership when it stops or moves its leader. The
-    /// default is 1 second.
+    /// Gets how long a silo waits for another peer to take over leadership before the silo stops or moves the leader's
+    /// grain. The default is 1 second.
     /// </summary>
     public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
@@ -108,7 +109,8 @@ public sealed record OrleansGroupOptions
     public TimeSpan LookInterval { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
-    /// Gets how long peers must be unevenly distributed before one is moved. The default is 2 seconds.
+    /// Gets how long peers must be unevenly distributed across the silos before a peer is moved. The default is 2
+    /// seconds.
     /// </summary>
     public TimeSpan BalanceDelay { get; init; } = TimeSpan.FromSeconds(2);
 

@@ -16,7 +16,7 @@ namespace Coordinator.Grains.Orleans;
 
 /// <summary>All groups of the cluster in one silo of an Orleans cluster.</summary>
 /// <remarks>
-/// Invariants: the number of groups is the one that the cluster was bootstrapped with (rule 21). Periodic work is done
+/// Invariants: the number of groups is the one that the cluster was bootstrapped with (safety rule 21). Periodic work is done
 /// once for all groups.
 /// </remarks>
 public sealed class OrleansGroups : IAsyncDisposable
@@ -61,7 +61,8 @@ public sealed class OrleansGroups : IAsyncDisposable
         _log = logs.CreateLogger<OrleansGroups>();
         Locations = locations;
         _databases = new PeerDatabases(options, Locations, Time, logs, _log);
-        // In a shared database, a marker table would be rolled back together with the peers, so files are used there.
+        // If all peers share one database, a table of durability markers in it would be rolled back together with the
+        // peers, so marker files are used instead. Automatic recovery from data loss uses both the table and the files.
         _witnesses = !Locations.IsShared ? new WitnessTable(options.ConnectionString, Time, _log)
             : options.RenewsStorage ? new WitnessTable(
                 new PeerDatabaseOptions { ConnectionString = options.ConnectionString, DataSource = options.DataSource }, isOfItsOwnServer: true, Time, _log)
@@ -162,7 +163,9 @@ public sealed class OrleansGroups : IAsyncDisposable
             await _witnesses.DisposeAsync();
     }
 
-    /// <summary>Finds or bootstraps the groups, and keeps their peers running until the silo stops.</summary>
+    /// <summary>
+    /// Loads the existing groups or bootstraps new ones, and keeps their peers running until the silo stops.
+    /// </summary>
     internal void Start(PeerSupervisor supervisor, PeerBalancer balancer)
     {
         _lookout = supervisor;
@@ -199,8 +202,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes a call that may activate a grain, unless this silo is stopping. The other silos then activate the grain
-    /// instead.
+    /// Makes a call that may activate a grain. The call is skipped if this silo is stopping, in which case the other
+    /// silos activate the grain.
     /// </summary>
     internal async Task UnlessStoppingAsync(Func<Task> call)
     {
@@ -225,8 +228,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal uint SecretKey { get; set; }
 
     /// <summary>
-    /// Adds this silo's capabilities and restrictions, which other silos need before they place a peer here or trust
-    /// what it stores.
+    /// Adds this silo's feature level, encryption key ID, unreachable databases and temporarily blocked peers to its
+    /// status report. Other silos need this information before they place a peer here or trust what this silo stores.
     /// </summary>
     internal void AddLimits(SiloFacts facts)
     {
@@ -260,8 +263,8 @@ public sealed class OrleansGroups : IAsyncDisposable
         && Groups.All(group => UpgradeReadiness.Applies(limits.SupportedLevel, group.FeatureLevel));
 
     /// <summary>
-    /// Returns the silo's capabilities and restrictions, or <see langword="null"/> if it is not known to belong to this
-    /// cluster.
+    /// Returns the silo's report of its feature level, unreachable databases and temporarily blocked peers. Returns
+    /// <see langword="null"/> if the silo is not known to belong to this cluster.
     /// </summary>
     private SiloFacts? LimitsOf(SiloAddress host)
     {
@@ -288,7 +291,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         await _founded.Task.WaitAsync(cancellationToken);
         while (Locations.Find(key) is null)
         {
-            // Another silo created the peer, and this silo has not learned of it yet.
+            // Another silo may have created the peer without this silo learning of it yet, so search the databases.
             bool isEverywhere = await _founding.LearnStoredAsync(key, cancellationToken);
             if (Locations.Find(key) is not null)
                 break;
@@ -338,7 +341,8 @@ public sealed class OrleansGroups : IAsyncDisposable
                 }
                 catch (Exception e) when (e is InvalidOperationException or PostgresException { SqlState: PostgresErrorCodes.UniqueViolation })
                 {
-                    // Another silo may have joined the database first. If not, a retry would fail forever.
+                    // The conflict is expected only if another silo has just added the database to the cluster.
+                    // Otherwise rethrow, because every retry would fail in the same way.
                     if (await _founding.JoiningAsync(location, database, cancellationToken) is not null)
                         throw;
                 }
@@ -352,8 +356,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Transfers all local leaderships and stops the peers. Call this method while the other silos are still reachable
-    /// (rule 26).
+    /// Transfers the leadership of all groups that this silo leads, and stops the local peers. Call this method while
+    /// the other silos are still reachable (safety rule 26).
     /// </summary>
     internal async Task StopPeersAsync()
     {
@@ -361,7 +365,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         foreach (OrleansGroup group in Groups)
             group.PublishStopping();
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()).Append(_calls.DrainAsync(OpenCalls.Patience)));
-        // Also stop the peers that the last calls activated.
+        // Stop the peers again, because the grain calls that just completed may have activated more of them.
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
 

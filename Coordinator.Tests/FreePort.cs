@@ -4,9 +4,9 @@ using System.Net.Sockets;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Finds a local port that is currently free. The port may be used seconds later, so it is not given to another test in
-/// this process. It is also outside the ephemeral range, the Orleans ranges (from 11111 and from 30000) and the range
-/// of in-application instances (from 17400).
+/// Finds a free local port. The caller may bind the port seconds later, so consecutive calls return different ports.
+/// The ports are outside the ephemeral range, the Orleans ranges (from 11111 and from 30000) and the range that
+/// Coordinator uses when it is hosted in an application (from 17400).
 /// </summary>
 internal static class FreePort
 {

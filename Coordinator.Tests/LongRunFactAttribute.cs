@@ -1,11 +1,13 @@
 namespace Coordinator.Tests;
 
 /// <summary>
-/// A test that takes minutes. It is skipped unless its environment variable is set, which its script does.
+/// Marks a test that takes minutes. The test is skipped unless a given environment variable is set, which the script
+/// that runs the test does.
 /// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class LongRunFactAttribute : FactAttribute
 {
+    /// <summary>Initializes a new instance of the <see cref="LongRunFactAttribute"/> class.</summary>
     /// <param name="variable">The environment variable that sets the size of the run.</param>
     /// <param name="command">The command that runs the test.</param>
     public LongRunFactAttribute(string variable, string command) =>

@@ -7,14 +7,15 @@ using Xunit.Sdk;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// An xUnit framework that starts collections strictly in <see cref="TestOrder"/>. The default runner lets all
-/// collections compete for a slot, so a long collection that starts late ends up running alone.
+/// An xUnit test framework that starts test collections strictly in the order that <see cref="TestOrder"/> defines.
+/// With the default runner, a long collection can start late and then delay the end of the test run.
 /// </summary>
 public sealed class OrderedTestFramework : XunitTestFramework
 {
     /// <summary>
-    /// The minimum number of thread pool threads per core. Each computing or blocking test occupies a thread, and the
-    /// pool adds at most two per second, which would stall the servers and clients of concurrent tests.
+    /// The minimum number of thread pool threads per core. Each busy or blocked test occupies a thread. Above the
+    /// minimum, the pool adds at most two threads per second, which would stall the servers and clients of concurrent
+    /// tests.
     /// </summary>
     private const int ThreadsPerCore = 12;
 

@@ -3,7 +3,8 @@ using System.Globalization;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Reads the size of a test that has a long form from an environment variable, which the scripts set.
+/// Reads the size of a test run from an environment variable, which the scripts set to run a longer version of the
+/// test.
 /// </summary>
 internal static class RunSize
 {

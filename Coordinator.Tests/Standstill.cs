@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Measures the longest pause of this process since creation, by how late a sleeping thread wakes. Tests use it to
-/// excuse delays that only such a pause caused.
+/// Measures the longest time for which this process was paused since this object was created, based on how late a
+/// sleeping thread wakes. Tests use it to tolerate delays that were caused only by such a pause.
 /// </summary>
 internal sealed class Standstill : IDisposable
 {

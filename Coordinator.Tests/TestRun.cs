@@ -11,14 +11,16 @@ internal static class TestRun
 {
     private const long MinFreeMemoryBytes = 8L << 30;
 
-    // Short, because the path of a Unix socket is limited to 107 bytes.
+    // The folder name is short because the path of a Unix socket is limited to 107 bytes.
     private static readonly string Name = $"ct-{Random.Shared.GetHexString(6, lowercase: true)}";
 
-    // The script acts when its standard input closes, so this reference must last as long as the process.
+    // The cleanup script starts deleting when its standard input closes, so this reference keeps the pipe open until
+    // the test process exits.
     private static Process? _cleanup;
 
     /// <summary>
-    /// The directory for PostgreSQL servers. It is in memory if there is enough, because other tests keep the disk busy.
+    /// The directory for the data of PostgreSQL servers. It is on an in-memory file system if enough memory is free,
+    /// because other tests keep the disk busy.
     /// </summary>
     public static string DatabaseDirectory { get; } = Path.Combine(
         Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MinFreeMemoryBytes ? "/dev/shm" : "/tmp",
@@ -37,7 +39,7 @@ internal static class TestRun
             });
         Directory.CreateDirectory(DatabaseDirectory);
         Directory.CreateDirectory(temporary);
-        // Like /tmp, because the postgres user creates its socket directories here.
+        // Give the folder the same permissions as /tmp, because the postgres user creates its socket directories here.
         File.SetUnixFileMode(temporary, (UnixFileMode)0b1_111_111_111);
         Environment.SetEnvironmentVariable("TMPDIR", temporary);
     }

@@ -4,8 +4,8 @@ using Xunit.Sdk;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Provides seeds for randomized tests. Most seeds are fixed, and every fourth changes daily, so that unchanged code
-/// continues to be explored. A failure prints the command that replays its seed.
+/// Provides seeds for randomized tests. Most seeds are fixed, but every fourth seed changes daily, so that new cases
+/// are tested even if the code does not change. A failure prints the command that replays its seed.
 /// </summary>
 internal static class TestSeeds
 {
@@ -14,7 +14,10 @@ internal static class TestSeeds
 
     private static readonly int Today = (int)(DateTime.UtcNow - DateTime.UnixEpoch).TotalDays % PerDay;
 
-    /// <summary>Whether all seeds run. A single replayed seed cannot satisfy assertions about total coverage.</summary>
+    /// <summary>
+    /// Whether the full set of seeds runs, as opposed to a single replayed seed. Assertions about coverage across all
+    /// seeds apply only to the full set.
+    /// </summary>
     public static bool AreAll => RunSize.Find(Variable) is null;
 
     /// <summary>Returns seeds that change daily.</summary>

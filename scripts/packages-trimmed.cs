@@ -1,4 +1,5 @@
-// The program that scripts/packages publishes with trimming and runs against a server: TRIMMED URL.
+// A smoke test that scripts/packages publishes with trimming and runs against a server. Its only argument is the server
+// URL.
 using System.Text.Json.Serialization;
 using Coordinator.Client;
 

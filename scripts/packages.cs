@@ -1,4 +1,5 @@
-// The program that scripts/packages compiles against the packages and runs: SHOP FEED VERSION URL.
+// A smoke test that scripts/packages compiles against the NuGet packages and runs. Its arguments are the package feed
+// directory, the package version and the server URL.
 using System.IO.Compression;
 using System.Xml.Linq;
 using Coordinator.Client;

@@ -163,7 +163,8 @@ async Task ReportAsync()
         for (int job = 0; job < Jobs; job++, times++)
         {
             Run[] starts = [.. byDue[(job, minute.AddSeconds(job))]];
-            // Expect one start, plus one for each start that was lost with its node if the job requests recovery.
+            // Expect one start. If the job requests recovery, expect one more for each start whose node was killed or
+            // paused during the run.
             int wanted = 1 + (job % 2 == 0 ? starts.Count(IsLost) : 0);
             never += starts.Length == 0 ? 1 : 0;
             once += starts.Length == 1 ? 1 : 0;
@@ -190,7 +191,7 @@ internal sealed record Run(int Job, DateTimeOffset Due, string Node, bool IsAgai
 /// <summary>A period in which a node was killed or paused.</summary>
 internal sealed record Loss(string Node, DateTimeOffset From, DateTimeOffset Until);
 
-/// <summary>The clock of a machine whose time is offset.</summary>
+/// <summary>A time provider that simulates a machine whose clock is ahead or behind by a fixed offset.</summary>
 internal sealed class ShiftedTime(TimeSpan ahead) : TimeProvider
 {
     public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + ahead;

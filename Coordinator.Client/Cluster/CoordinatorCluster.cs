@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Client;
 
-/// <summary>Inspects and changes the peers of the cluster's groups.</summary>
+/// <summary>Provides methods to inspect the cluster's Raft groups and to change their members (peers).</summary>
 /// <remarks>
 /// All methods throw <see cref="CoordinatorTimeoutException"/> if the cluster does not respond and nothing was changed,
 /// <see cref="CoordinatorOutcomeUnknownException"/> if a change might have been applied, and
@@ -30,7 +30,7 @@ public class CoordinatorCluster
     public virtual async Task<int> CountGroupsAsync(CancellationToken cancellationToken = default) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Gets the group that a name belongs to.</summary>
+    /// <summary>Gets the number of the Raft group that stores the specified resource or configuration key.</summary>
     /// <remarks>The group is determined by the name's namespace, which is the part before the first <c>/</c>.</remarks>
     /// <param name="name">A resource name or key.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>

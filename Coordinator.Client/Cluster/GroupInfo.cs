@@ -25,7 +25,8 @@ public sealed record GroupInfo
     public int FeatureLevel { get; init; }
 
     /// <summary>
-    /// Gets the highest feature level that <see cref="CoordinatorCluster.ConfirmUpgradeAsync"/> can currently confirm.
+    /// Gets the highest feature level that the group can currently be upgraded to with
+    /// <see cref="CoordinatorCluster.ConfirmUpgradeAsync"/>.
     /// </summary>
     public int PossibleFeatureLevel { get; init; }
 
@@ -33,10 +34,11 @@ public sealed record GroupInfo
     public bool CanGoBack { get; init; }
 
     /// <summary>
-    /// Gets the end of the grace period after a restore, or <see langword="null"/> if the group is granting locks.
+    /// Gets the time until which the group grants no locks after a restore, or <see langword="null"/> if the group is
+    /// granting locks.
     /// </summary>
     /// <remarks>
-    /// The group grants nothing during the grace period, because former holders might still be working.
+    /// The group waits for this grace period because clients that held locks before the restore might still be working.
     /// </remarks>
     public DateTimeOffset? GrantsHeldBackUntil { get; init; }
 

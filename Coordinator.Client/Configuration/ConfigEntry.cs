@@ -68,7 +68,8 @@ public sealed record ConfigEntry
     /// </param>
     /// <returns>The deserialized value.</returns>
     /// <exception cref="JsonException">The value is not valid JSON for <typeparamref name="T"/>.</exception>
-    [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
+    // The lower priority makes a call with a null argument resolve to the JsonSerializerOptions overload.
+    [OverloadResolutionPriority(-1)]
     public T? GetJson<T>(JsonTypeInfo<T> jsonTypeInfo) => JsonSerializer.Deserialize(Value.Span, jsonTypeInfo);
 
     internal const string JsonReflectionMessage =

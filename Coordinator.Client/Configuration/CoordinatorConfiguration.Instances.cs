@@ -15,8 +15,10 @@ public partial class CoordinatorConfiguration
     internal async Task<int> CountGroupsAsync(CancellationToken cancellationToken) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Sends an instance's report, or lists the instances that have reported.</summary>
-    /// <param name="prefix">The prefix that selects the group to query.</param>
+    /// <summary>
+    /// Sends a request that either reports the status of an application instance or lists the reports of all instances.
+    /// </summary>
+    /// <param name="prefix">The key prefix that determines which Raft group receives the request.</param>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<InstanceReports> AskAboutInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {

@@ -86,7 +86,7 @@ public partial class CoordinatorConfiguration
         Keys.CheckPrefix(prefix);
         Query query = Read(options: null);
         query.FindRevision = new FindRevision { UnixMs = Math.Max(1, at.ToUnixTimeMilliseconds()), Prefix = prefix };
-        // The prefix can be a complete key, which also determines the group.
+        // The caller can pass a complete key as the prefix, so the group is selected in the same way as for a key.
         Scope scope = prefix.Length == 0 ? Scope.OfPrefix(prefix) : Scope.Of(prefix);
         return (await ReadAsync(query, scope, cancellationToken).ConfigureAwait(false)).Revision;
     }

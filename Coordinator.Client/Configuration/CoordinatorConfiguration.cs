@@ -77,7 +77,8 @@ public partial class CoordinatorConfiguration
     /// A token that cancels the wait for the response. The write might still be applied.
     /// </param>
     /// <inheritdoc cref="PutAsync(string,string,PutOptions,CancellationToken)"/>
-    [OverloadResolutionPriority(-1)] // A null argument selects the other overload.
+    // The lower priority makes a call with a null third argument resolve to the reflection-based overload.
+    [OverloadResolutionPriority(-1)]
     public virtual Task<ConfigRevision> PutJsonAsync<T>(
         string key, T value, JsonTypeInfo<T> jsonTypeInfo, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, jsonTypeInfo), WithContentType(options, "application/json"), cancellationToken);
@@ -159,7 +160,7 @@ public partial class CoordinatorConfiguration
         }
         catch (RevisionCompactedException)
         {
-            // The history is already compacted, which is the requested result.
+            // The history was already compacted up to this revision, so there is nothing left to do.
             return;
         }
     }

@@ -38,8 +38,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     public string Key { get; }
 
     /// <summary>
-    /// Gets a task that completes when this object or the client is disposed. The task fails if the cluster permanently
-    /// rejects restoring the key.
+    /// Gets a task that completes when this object or the client is disposed. The task fails if the key was deleted and
+    /// the cluster rejects the attempt to write it again with a permanent error.
     /// </summary>
     public Task Kept { get; }
 
@@ -69,7 +69,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The key was deleted when the client's session ended.
+            // The client was disposed. That ended its session, which also deletes the key.
         }
         _isGivenUp = true;
     }
@@ -90,8 +90,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Checks whether the key belongs to this instance, and records its revision if it does. A write without a response
-    /// might have been applied at a revision that this instance has not seen.
+    /// Checks whether the stored key was written by this instance and, if so, records the key's current revision. The
+    /// recorded revision can be out of date if a write was applied but its response was lost.
     /// </summary>
     /// <returns><see langword="false"/> if the key does not exist or belongs to another writer.</returns>
     private async Task<bool> FindOwnAsync(CancellationToken cancellationToken)
@@ -105,7 +105,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
 
     private async Task KeepAsync(CancellationToken ended)
     {
-        // Run the loop in the background, not as part of the caller's call.
+        // Return to the constructor immediately, so that the loop runs in the background.
         await Task.Yield();
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(30));
         while (true)
@@ -115,7 +115,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 bool hasBegun = false;
                 await foreach (ConfigUpdate update in _configuration.WatchAsync(Key, new WatchOptions { ReportProgress = true }, ended).ConfigureAwait(false))
                 {
-                    // The watch does not report a deletion that happened before it started.
+                    // Also try to restore the key on the first update, because the watch does not report a deletion
+                    // that happened before the watch started.
                     if (!hasBegun || update.Changes.Any(change => change.Kind == ConfigChangeKind.Deleted))
                         await PutBackAsync(ended).ConfigureAwait(false);
                     hasBegun = true;
@@ -141,7 +142,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 .PutAsync(Key, _value, new PutOptions { BindToSession = true, MustNotExist = true }, ended).ConfigureAwait(false);
             Volatile.Write(ref _revision, put.Revision);
         }
-        // The key still exists, or another writer owns it. If that writer deletes the key, the watch restores it.
+        // The key already exists, written either by this instance or by another writer. If the key is deleted later,
+        // the watch loop restores it.
         catch (ConditionFailedException)
         {
             await FindOwnAsync(ended).ConfigureAwait(false);

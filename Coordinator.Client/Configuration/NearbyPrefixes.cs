@@ -49,8 +49,8 @@ internal static class NearbyPrefixes
         {
             string folder = FolderOf(key);
             found.Add(folder);
-            // Skip all keys in this folder by incrementing its trailing separator, which is never the highest
-            // character.
+            // Skip all remaining keys with this prefix by incrementing the prefix's trailing separator character. A
+            // separator is never char.MaxValue, so the increment cannot overflow.
             after = folder == key ? key : folder[..^1] + (char)(folder[^1] + 1);
         }
 

@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>Represents an operation in a <see cref="ConfigTransaction"/>.</summary>
-/// <remarks>Each step sees the effects of the preceding steps. A branch can write each key at most once.</remarks>
+/// <remarks>
+/// Each step sees the effects of the preceding steps. Each branch of a transaction (<c>Then</c> or <c>Else</c>) can
+/// write a key at most once.
+/// </remarks>
 public sealed class Step
 {
     private Step(Contracts.ConfigOperation operation) => Operation = operation;

@@ -18,7 +18,8 @@ internal static class TextDecoder
             [0xEF, 0xBB, 0xBF, ..] => (Utf8(), 3),
             [0xFF, 0xFE, ..] => (Utf16(isBigEndian: false), 2),
             [0xFE, 0xFF, ..] => (Utf16(isBigEndian: true), 2),
-            // Settings start with an ASCII character and contain no NUL, so a zero byte at the start indicates UTF-16.
+            // A settings file starts with an ASCII character and contains no NUL characters. A zero in the first two
+            // bytes therefore indicates UTF-16.
             [not 0, 0, ..] => (Utf16(isBigEndian: false), 0),
             [0, not 0, ..] => (Utf16(isBigEndian: true), 0),
             _ => (Utf8(), 0),

@@ -21,7 +21,7 @@ public sealed record PutOptions
     /// </value>
     public long? ExpectedVersion { get; init; }
 
-    /// <summary>Gets the revision that must have last written the key for the write to succeed.</summary>
+    /// <summary>Gets the revision at which the key must have been last modified for the write to succeed.</summary>
     /// <value>
     /// The expected revision, or 0 if the key must not exist. The default is <see langword="null"/>, which skips the
     /// check.
@@ -68,7 +68,7 @@ public sealed record DeleteOptions
     public long? ExpectedVersion { get; init; }
 
     /// <summary>
-    /// Gets the revision that must have last written the key for the deletion to succeed. The default is
+    /// Gets the revision at which the key must have been last modified for the deletion to succeed. The default is
     /// <see langword="null"/>, which skips the check.
     /// </summary>
     public long? ExpectedRevision { get; init; }

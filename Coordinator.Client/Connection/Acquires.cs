@@ -5,15 +5,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Implements acquires for the public API. It validates the arguments and never returns a grant that is known to be
-/// lost.
+/// Implements the acquire operations of the public API. The methods validate their arguments and never return a lock or
+/// other grant that is already known to be lost.
 /// </summary>
 internal static class Acquires
 {
-    // One grant can expire during a pause of the process. Several in a row show that MaxHold is too short.
+    // A single grant can expire before it is returned because the process was paused. If several grants in a row
+    // expire, the maximum hold time (MaxHold) is too short.
     private const int MaxExpiredGrants = 3;
 
-    /// <summary>Acquires the requested grant.</summary>
+    /// <summary>Acquires the requested lock or other resource.</summary>
     /// <returns>The grant, or <see langword="null"/> if the wait timed out.</returns>
     public static Task<Holding?> TryAcquireAsync(
         this ClientGroups groups, AcquireRequest request, TimeSpan wait, CancellationToken cancellationToken) =>
@@ -33,7 +34,7 @@ internal static class Acquires
             Completion completion = await RunAsync(groups, new AcquireOperation(request, remaining), scope, cancellationToken).ConfigureAwait(false);
             if (completion is not Completion.Acquired { Holding: var holding })
                 return null;
-            // The process might have been paused since the grant. Never return a grant that is already lost.
+            // The process might have been paused since the lock was granted. Never return a lock that is already lost.
             if (!((LossMonitor)holding.Monitor!).IsKnownLost())
                 return holding;
             if (request.MaxHold > TimeSpan.Zero && grants == MaxExpiredGrants)
@@ -57,8 +58,8 @@ internal static class Acquires
         {
             return await groups.RunAsync(acquire, scope, cancellationToken).ConfigureAwait(false);
         }
-        // The request passed the client's validation, so a server that finds it invalid runs a version without this
-        // feature.
+        // The request passed the client's validation. If a server still reports it as invalid, that server runs an
+        // older version that does not support the requested option.
         catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest && acquire.Request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null })
         {
             throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
@@ -84,7 +85,8 @@ internal static class Acquires
     }
 
     /// <summary>
-    /// Rejects a maximum hold time within the clock drift margin, because such a grant would be lost immediately.
+    /// Rejects a maximum hold time that does not exceed the safety margin for clock drift, because the client would
+    /// consider such a lock lost immediately.
     /// </summary>
     private static void CheckMaxHold(TimeSpan maxHold, CoordinatorClientOptions options)
     {

@@ -7,8 +7,8 @@ namespace Coordinator.Client.Connection;
 internal static class Blocking
 {
     /// <summary>
-    /// The maximum time to block, which exceeds the time that a client needs to close when the cluster is unreachable.
-    /// Unfinished work continues in the background.
+    /// The maximum time that the disposing thread blocks. It is longer than a client needs to close when the cluster is
+    /// unreachable. After this time, the disposal continues in the background.
     /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 

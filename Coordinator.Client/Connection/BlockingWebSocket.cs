@@ -24,8 +24,8 @@ internal sealed class BlockingWebSocket(
     private const byte Masked = 0x80;
 
     /// <summary>
-    /// A write that takes longer than this was blocked until the server read earlier data, which shows that the server
-    /// is alive.
+    /// The duration above which a write counts as slow. A slow write was blocked until the server read earlier data, so
+    /// its completion shows that the server is alive.
     /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
@@ -64,7 +64,8 @@ internal sealed class BlockingWebSocket(
                     int room = (int)Math.Min(bytes, message.Length - length);
                     ReadExactly(message.AsSpan(length, room));
                     length += room;
-                    // A message that does not fit is too long, and nothing is read after it.
+                    // Continue with the next fragment only if this one fit into the buffer. Otherwise, the message is
+                    // too long, and nothing more is read from the connection.
                     if (!isFinal && room == bytes)
                         continue;
                     end = "";

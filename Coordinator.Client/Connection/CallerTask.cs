@@ -54,8 +54,8 @@ internal struct CallerTask<T>
         _method.AwaitUnsafeOnCompleted(ref awaiter, ref stateMachine);
     }
 
-    // Must run before the state machine, which contains this builder, is copied to the heap. Otherwise the copy would
-    // complete a different task.
+    // This method must run before the state machine, which contains this builder, is copied to the heap. Otherwise, the
+    // copy would complete a different task than the one returned to the caller.
     private void Detach() => _caller ??= new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
 }
 

@@ -4,10 +4,11 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Reads the monotonic clock and the wall clock. On Linux, the monotonic clock is <c>CLOCK_BOOTTIME</c>, which
-/// continues while the machine sleeps. On other systems, a sleep is visible only on the wall clock (rule 13).
+/// Reads the monotonic clock and the wall clock. On Linux, the monotonic clock is <c>CLOCK_BOOTTIME</c>, which keeps
+/// running while the machine sleeps. On other systems, only the wall clock shows that the machine has slept (safety
+/// rule 13).
 /// </summary>
-/// <param name="platform">The test platform, or <see langword="null"/> for the real machine.</param>
+/// <param name="platform">The simulated environment of a test, or <see langword="null"/> in production.</param>
 internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform = null)
 {
     private const int BootTime = 7;
@@ -16,15 +17,22 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
 
     public TimeProvider Time => time;
 
-    /// <summary>The test platform, which waits for all counted work before it advances the time.</summary>
+    /// <summary>
+    /// The simulated environment of a test, or <see langword="null"/> in production. It advances its clock only when
+    /// the client's threads have no pending work.
+    /// </summary>
     public IClientPlatform? Platform => platform;
 
-    /// <summary>Whether this is the system clock, so that operating system waits agree with it.</summary>
+    /// <summary>
+    /// Whether the time provider is the system clock. Only then can operating system waits be used to wait for a
+    /// deadline.
+    /// </summary>
     public bool IsSystem => time == TimeProvider.System;
 
     public ClientInstant Now()
     {
-        // Read the wall clock first, so that a pause between the two readings appears on the trusted monotonic clock.
+        // Read the wall clock first. If the process is paused between the two readings, the pause then shows on the
+        // monotonic clock, which is trusted, instead of looking like a wall clock jump.
         TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
         if (!_hasBootTime || !TryReadBootTime(out TimeSpan monotonic))
             monotonic = time.GetElapsedTime(0, time.GetTimestamp());

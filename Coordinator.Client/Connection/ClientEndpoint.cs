@@ -17,8 +17,8 @@ internal static class ClientEndpoint
     }
 
     /// <summary>
-    /// Returns the leader address from a server's hint, or <see langword="null"/> if the client must not follow the
-    /// hint. A server that is reached over TLS must not redirect the client to an address without TLS.
+    /// Returns the leader address that a server suggested, or <see langword="null"/> if the client must not connect to
+    /// that address. A server that is reached over TLS must not redirect the client to an address without TLS.
     /// </summary>
     public static string? Hinted(string hint, string current)
     {

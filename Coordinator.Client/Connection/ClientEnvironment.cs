@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Reads client options from environment variables, for command-line programs. The token is not passed as an argument
-/// because arguments are visible in the process list.
+/// Reads client options from environment variables, for command-line programs. The access token is read from the
+/// environment because command-line arguments are visible in the process list.
 /// </summary>
 internal static class ClientEnvironment
 {

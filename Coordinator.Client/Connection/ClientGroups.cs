@@ -4,9 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Routes calls from the public API to one lazily created runtime per group. Each runtime follows its group's leader
-/// and has its own session and log positions. Until the group count is known, all calls go to the first runtime, which
-/// forwards calls for other groups. This class is thread-safe.
+/// Routes calls from the public API to one lazily created <see cref="ClientRuntime"/> per Raft group. Each runtime
+/// connects to its group's leader and has its own session and log position. Until the number of groups is known, all
+/// calls go to the first runtime, which forwards calls for other groups. This class is thread-safe.
 /// </summary>
 internal sealed class ClientGroups : IAsyncDisposable
 {
@@ -48,8 +48,9 @@ internal sealed class ClientGroups : IAsyncDisposable
     public void KeepTo(int group) => _only = group;
 
     /// <summary>
-    /// A lazily created secondary set of sessions and connections, for grants that cannot share a session with the
-    /// client's other grants. An explicitly created session has no secondary set and returns itself.
+    /// A second set of sessions and connections, created on first use, for locks that cannot share a session with the
+    /// client's other locks. If this instance represents a session that the user created explicitly, the property
+    /// returns this instance.
     /// </summary>
     public ClientGroups Beside
     {
@@ -66,8 +67,9 @@ internal sealed class ClientGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Prevents a lock that is held in <see cref="Beside"/> from being released while an abandoned write can still be
-    /// applied (rule 30). The loop calls this method before it completes the write's task.
+    /// Notifies the second set of sessions (<see cref="Beside"/>) when the client starts or finishes revoking an
+    /// abandoned write. A lock in those sessions must not be released while the write can still be applied (safety rule
+    /// 30). The client loop calls this method before it completes the write's task.
     /// </summary>
     public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
     {
@@ -76,24 +78,28 @@ internal sealed class ClientGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the session ID for the scope's group, or <see langword="null"/> if there is no session or the group is
-    /// not known yet.
+    /// Returns the ID of the client's session in the Raft group that <paramref name="scope"/> maps to, or
+    /// <see langword="null"/> if there is no session or the group is not known yet.
     /// </summary>
     public long? SessionIdOf(Scope scope) =>
         scope.In(Math.Max(Count, 1)) is { } group && group < _runtimes.Length ? _runtimes[group]?.SessionId : null;
 
     /// <summary>
-    /// Returns the runtime that holds the grant for <paramref name="name"/>. The group count is always known after a
-    /// grant.
+    /// Returns the runtime of the Raft group that stores the resource <paramref name="name"/>. Call it only for a
+    /// resource that was acquired, because the number of groups must already be known.
     /// </summary>
     public ClientRuntime Of(string name) => At(GroupOf(Scope.Of(name), Count));
 
-    /// <summary>Runs an operation in the scope's group.</summary>
-    /// <returns>The completion if it carries a response. Other completions are thrown as exceptions.</returns>
+    /// <summary>Runs an operation in the Raft group that <paramref name="scope"/> maps to.</summary>
+    /// <returns>
+    /// The result, if the cluster responded. A timeout, cancellation or other failure is thrown as an exception.
+    /// </returns>
     public Task<Completion> RunAsync(Operation operation, Scope scope, CancellationToken cancellationToken) =>
         Route(operation, scope).RunAsync(operation, cancellationToken);
 
-    /// <summary>Runs an operation that specifies its own group and can therefore use any connection.</summary>
+    /// <summary>
+    /// Runs an operation whose request contains the target group number, so that any connection can send it.
+    /// </summary>
     public Task<Completion> RunOnAnyAsync(Operation operation, CancellationToken cancellationToken) =>
         At(0).RunAsync(operation, cancellationToken);
 
@@ -103,8 +109,8 @@ internal sealed class ClientGroups : IAsyncDisposable
         Route(stream, scope).StreamAsync(stream, cancellationToken);
 
     /// <summary>
-    /// Returns the group's runtime and creates it if needed. Returns <see langword="null"/> if the client was disposed
-    /// before it was created.
+    /// Returns the runtime of a group and creates it if needed. Returns <see langword="null"/> if the runtime does not
+    /// exist and the client has been disposed.
     /// </summary>
     public ClientRuntime? Find(int group)
     {
@@ -112,7 +118,10 @@ internal sealed class ClientGroups : IAsyncDisposable
         return Volatile.Read(ref runtimes[group]) ?? Make(group);
     }
 
-    /// <summary>Records the group count from the first Welcome frame. Later frames report the same count.</summary>
+    /// <summary>
+    /// Records the number of groups that a server reported in its Welcome frame. Only the first call has an effect,
+    /// because the number never changes.
+    /// </summary>
     public void Learn(int count)
     {
         lock (_gate)

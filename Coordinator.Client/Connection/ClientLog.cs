@@ -15,8 +15,8 @@ internal static partial class ClientLog
 
     /// <summary>Logs a client event.</summary>
     /// <param name="isWithinProcess">
-    /// Whether the server runs in this process. Connection events are then logged at debug level, and any resulting
-    /// loss has its own message.
+    /// Whether the server runs in this process. If so, connection events are logged at debug level. A session or lock
+    /// that is lost as a result is still logged separately.
     /// </param>
     public static void Write(ILogger log, int group, ClientEvent happened, bool isWithinProcess = false)
     {
@@ -111,7 +111,7 @@ internal static partial class ClientLog
     private static partial void ReleaseRefused(ILogger log, ErrorCode code, string reason);
 
     [LoggerMessage(4023, LogLevel.Warning,
-        "An acquire is waiting for \"{Name}\", which this client already holds with token {Token} and label \"{Label}\"")]
+        "An acquire request is waiting for \"{Name}\", which this client already holds with token {Token} and label \"{Label}\"")]
     private static partial void OwnHoldingAwaited(ILogger log, string name, long token, string label);
 
     [LoggerMessage(4024, LogLevel.Warning, "Possible deadlock: the wait for \"{Name}\" ends only if a holder in the cycle releases its lock. {Cycle}")]

@@ -8,12 +8,14 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Drives the <see cref="ClientMachine"/> by passing it events and the current time, and executes its effects.
+/// Drives the <see cref="ClientMachine"/> state machine by passing it events and the current time, and executes the
+/// effects that it returns.
 /// </summary>
 /// <remarks>
-/// Two dedicated threads take turns. The loop thread also writes to the connection, and the connection thread reads
-/// from it. The loop therefore never needs the application's thread pool, and a response takes effect immediately even
-/// if the loop thread is blocked. Invariant: a turn never waits for the network or for user code other than the logger.
+/// Two dedicated threads run the state machine, one at a time. The loop thread also writes to the connection, and the
+/// connection thread reads from it. The loop therefore never needs the application's thread pool, and a response takes
+/// effect immediately even if the loop thread is blocked. Invariant: one run of the state machine (a turn) never waits
+/// for the network or for user code other than the logger.
 /// </remarks>
 internal sealed class ClientLoop
 {
@@ -28,15 +30,16 @@ internal sealed class ClientLoop
     private readonly ClientMachine _machine;
     private readonly Lock _turn = new();
 
-    // Used only with a custom TimeProvider.
+    // Wakes the loop when a custom TimeProvider is used. Null with the system clock.
     private readonly ITimer? _timer;
     private readonly HashSet<PendingCall> _calls = [];
     private readonly HashSet<LossMonitor> _monitors = [];
 
-    // Stream consumers that might have received items in this turn.
+    // The stream consumers to wake at the end of the current loop iteration, because they might have received items.
     private readonly HashSet<StreamCall> _toWake = [];
 
-    // Monitors that were lost in this turn. Their tokens are canceled before any later effect is executed.
+    // The monitors of sessions, locks and leases that were lost in the current loop iteration. Their LostToken is
+    // canceled before the loop sends another frame or completes another call.
     private readonly List<LossMonitor> _justLost = [];
     private readonly TaskCompletionSource _ended = new();
     private volatile SocketLink? _link;
@@ -83,7 +86,7 @@ internal sealed class ClientLoop
     /// <summary>The ID of the current session, or <see langword="null"/> if there is none.</summary>
     public long? SessionId => Volatile.Read(ref _sessionId) is > 0 and var id ? id : null;
 
-    /// <summary>A task that completes after the shutdown. It never fails.</summary>
+    /// <summary>A task that completes when the loop has shut down. It never fails.</summary>
     public Task Ended => _ended.Task;
 
     /// <summary>Starts the loop thread.</summary>
@@ -124,8 +127,8 @@ internal sealed class ClientLoop
 
     /// <summary>Stops waiting for the cluster to confirm pending releases and the client's shutdown.</summary>
     /// <param name="finishing">
-    /// The latest number passed to <see cref="IClientPlatform.Finishing"/>. The call is ignored if the loop has issued
-    /// a later number.
+    /// The sequence number from the latest call to <see cref="IClientPlatform.Finishing"/>. The request is ignored if
+    /// another release or shutdown has started since that call.
     /// </param>
     public void StopWaiting(int finishing) => Post(new LoopInput(LoopInputKind.StopWaiting, Items: finishing));
 
@@ -156,8 +159,8 @@ internal sealed class ClientLoop
         {
             TakeTurn(null, []);
             TimeSpan idle = _link?.Write() ?? Timeout.InfiniteTimeSpan;
-            // Another thread that stops the loop also wakes it. A stop on this thread does not, so check before
-            // waiting.
+            // If another thread stops the loop, it also wakes this thread. If this thread stopped the loop, nothing
+            // would wake it, so check the flag before waiting.
             if (idle != TimeSpan.Zero && !_isStopped)
                 _inbox.Wait(Shorter(idle, UntilTick()));
         }
@@ -167,7 +170,10 @@ internal sealed class ClientLoop
         _options.Platform?.End();
     }
 
-    /// <summary>Runs one turn of the machine.</summary>
+    /// <summary>
+    /// Passes the queued inputs, the received frames and any due timer tick to the state machine, and executes its
+    /// effects.
+    /// </summary>
     /// <returns>Whether the loop thread must wake to write frames or to schedule an earlier tick.</returns>
     private bool TakeTurn(SocketLink? link, IReadOnlyList<ServerFrame> frames)
     {
@@ -202,7 +208,8 @@ internal sealed class ClientLoop
                 Execute(ended);
                 isLoopNeeded = ArmTick() || _hasSent || _isStopped;
             }
-            // An invariant is broken. Whatever the cause, every holder must be notified that its grant is lost.
+            // An exception here means that an invariant is broken. Stop the client, and notify the application that all
+            // of its locks are lost.
             catch (Exception e)
             {
                 _isStopped = isLoopNeeded = true;
@@ -212,7 +219,8 @@ internal sealed class ClientLoop
             toWake = _toWake.Count == 0 ? [] : [.. _toWake];
             _toWake.Clear();
         }
-        // Complete the calls outside the turn lock. Their continuations are client code, but they can take a while.
+        // Complete the calls after leaving the lock. Their continuations are library code rather than user code, but
+        // they can still be slow.
         bool holds = DeferredPosts.Begin();
         foreach ((PendingCall call, Completion completion) in ended)
             call.End(completion);
@@ -270,8 +278,9 @@ internal sealed class ClientLoop
                 _machine.OnForeignRevocation(input.Revocation!, now);
                 break;
             case LoopInputKind.Shutdown:
-                // Report this here and not in the caller. Otherwise the test platform could become idle in between and
-                // end a wait that has not started.
+                // Notify the test platform here on the loop, not on the thread that requested the shutdown. Otherwise,
+                // the platform could see the client as idle and end the wait for the shutdown before that wait has
+                // started.
                 _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
                 break;
@@ -289,8 +298,8 @@ internal sealed class ClientLoop
     }
 
     /// <summary>
-    /// Immediately fails all calls that have not been sent yet, because the next connection attempt would fail in the
-    /// same way.
+    /// Immediately fails all calls that have not been sent yet. It is called after a connection error that would also
+    /// occur on the next connection attempt.
     /// </summary>
     private void RefuseUnsent(ErrorCode code, string reason, ClientInstant now)
     {
@@ -388,7 +397,10 @@ internal sealed class ClientLoop
         _justLost.Add(monitor);
     }
 
-    /// <summary>Waits until the tokens of all monitors that were lost in this turn are canceled.</summary>
+    /// <summary>
+    /// Waits until the LostToken is canceled for every session, lock and lease that was lost in the current loop
+    /// iteration.
+    /// </summary>
     private void TellLosses()
     {
         foreach (LossMonitor monitor in _justLost)
@@ -427,7 +439,8 @@ internal sealed class ClientLoop
         {
             loop = _groups.Find(group)?.Loop;
         }
-        // Fail only this call. The next call might be able to start the group's thread.
+        // The other group's loop thread could not be started. Fail only this call, because a later call might succeed
+        // in starting the thread.
         catch (CoordinatorException e)
         {
             ended.Add((call, new Completion.Refused(e.Code, e.Message)));
@@ -452,7 +465,8 @@ internal sealed class ClientLoop
     }
 
     /// <summary>
-    /// Attaches a loss monitor to a grant. An upgraded grant keeps its existing monitor, which its handle references.
+    /// Attaches a <see cref="LossMonitor"/> to an acquired lock. A lock that was upgraded from shared to exclusive
+    /// keeps its existing monitor, because the lock's handle references that monitor.
     /// </summary>
     private void MonitorHolding(Holding holding)
     {
@@ -481,14 +495,15 @@ internal sealed class ClientLoop
         Interlocked.CompareExchange(ref _sessionId, 0, session.Id);
     }
 
-    /// <summary>Schedules the machine's next tick.</summary>
+    /// <summary>Schedules the next timer tick of the state machine.</summary>
     /// <returns>Whether the tick is earlier than the previously scheduled one.</returns>
     private bool ArmTick()
     {
         TimeSpan next = _isStopped ? TimeSpan.MaxValue : _machine.NextTick();
         bool isEarlier = next < _tickAt;
         _tickAt = next;
-        // Also rearm for a later tick. The timer might have fired already, and nothing else would wake the loop.
+        // Reset the timer even if the next tick is later than the previous one. The timer might have fired already, and
+        // nothing else would wake the loop.
         _timer?.Change(Wait(next), Timeout.InfiniteTimeSpan);
         return isEarlier;
     }
@@ -563,7 +578,7 @@ internal sealed class ClientLoop
         {
             write(_log);
         }
-        // A failing logger or metrics listener must not cause the loss of a grant.
+        // An exception from a logger or metrics listener must not stop the client, because its locks would be lost.
         catch (Exception)
         {
             return;

@@ -1,7 +1,8 @@
 namespace Coordinator.Client;
 
 /// <summary>
-/// A marker service. It indicates that <see cref="CoordinatorClient"/> was registered only because the application's
-/// silo hosts Coordinator, so a client that the application registers explicitly replaces it.
+/// A marker service that indicates that <see cref="CoordinatorClient"/> was registered automatically because the
+/// application's silo hosts Coordinator. If the application also registers a client explicitly, that client replaces
+/// the automatic one.
 /// </summary>
 internal sealed class ClientOfSilo;

@@ -7,8 +7,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The client of one group. It submits requests to the loop and converts completions into results and exceptions. This
-/// class is thread-safe.
+/// The part of the client that communicates with one Raft group. It submits requests to the <see cref="ClientLoop"/>
+/// and converts their outcomes into results and exceptions. This class is thread-safe.
 /// </summary>
 internal sealed class ClientRuntime : IAsyncDisposable
 {
@@ -26,20 +26,23 @@ internal sealed class ClientRuntime : IAsyncDisposable
 
     public ClientLoop Loop { get; }
 
-    /// <summary>The test platform, or <see langword="null"/> for the real machine.</summary>
+    /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
     public IClientPlatform? Platform => _platform;
 
     public long? SessionId => Loop.SessionId;
 
     /// <summary>Runs an operation.</summary>
-    /// <returns>The completion if it carries a response. Other completions are thrown as exceptions.</returns>
+    /// <returns>
+    /// The result, if the cluster responded. A timeout, cancellation or other failure is thrown as an exception.
+    /// </returns>
     public async Task<Completion> RunAsync(Operation operation, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         try
         {
-            // Reject excess calls here so that they cannot accumulate in the inbox. The machine limits acquires itself,
-            // because only it knows which of them count.
+            // Reject calls above the limit on open requests here, so that they cannot accumulate in the loop's queue.
+            // Acquire requests are limited by the state machine instead, because only the state machine knows which of
+            // them count toward the limit.
             if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _openCallsMax && !operation.IsAlwaysLetIn)
                 throw TooMany();
             Activity? span = ClientSpans.Begin(operation);
@@ -78,8 +81,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
-                // An item is consumed only when the consumer requests the next one. The Waits input reports the last
-                // item.
+                // A stream item counts as consumed only when the consumer requests the next one. The last item read is
+                // reported to the loop by the Waits input below.
                 StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {
@@ -103,7 +106,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
     }
 
     /// <summary>
-    /// Releases a grant. The task completes when the release is confirmed, needs no confirmation, or times out.
+    /// Releases a lock or other grant. The task completes when the cluster confirms the release, when no confirmation
+    /// is needed, or when the wait times out.
     /// </summary>
     public Task ReleaseAsync(Holding holding) => FinishAsync(new ReleaseOperation(holding));
 
@@ -145,7 +149,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
     private void Post(PendingCall call, LoopInput input) => (call.PassedOnTo ?? Loop).Post(input);
 
     /// <summary>
-    /// Returns the exception for a failed completion, or <see langword="null"/> if the completion carries a response.
+    /// Returns the exception to throw for a failed operation, or <see langword="null"/> if the operation completed with
+    /// a response from the cluster.
     /// </summary>
     private Exception? Problem(Completion completion, CancellationToken cancellationToken) => completion switch
     {

@@ -4,13 +4,14 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Process-wide threads that monitor the deadlines of all clients and cancel the tokens of lost grants. The thread pool
-/// is not used because blocking application work can delay it. Usually two threads exist, and both sleep.
+/// Process-wide threads that monitor the session, lock and lease deadlines of all clients and cancel the LostToken when
+/// a deadline passes. The thread pool is not used because blocking application work can delay it. Usually two threads
+/// exist, and both sleep.
 /// </summary>
 /// <remarks>
-/// Invariant: before a thread runs token callbacks, which are user code and can block, it leaves another thread
-/// monitoring. After a process pause, user code resumes at the same moment as these threads. No thread start or JIT
-/// compilation may therefore happen between reading the clock and canceling a token.
+/// Invariant: before a thread runs cancellation callbacks, which are user code and can block, it ensures that another
+/// thread monitors the deadlines. After a process pause, user code resumes at the same moment as these threads.
+/// Therefore, no thread start or JIT compilation may happen between reading the clock and canceling a token.
 /// </remarks>
 /// <param name="start">Starts a thread. It throws if the process cannot start more threads.</param>
 internal sealed class DeadlineThreads(Action<Thread> start)
@@ -26,16 +27,16 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     // The number of threads that are not running callbacks.
     private int _idle;
 
-    // Whether a thread is waiting for the next deadline, and when it next wakes. Each check scans all monitors, so
-    // unnecessary wake-ups are avoided.
+    // Whether a thread is waiting for the next deadline, and the time at which that thread wakes. These fields avoid
+    // unnecessary wake-ups, each of which scans all monitors.
     private bool _isWatched;
     private long _looksAt;
 
     public static DeadlineThreads OfProcess { get; } = new(static thread => thread.UnsafeStart());
 
     /// <summary>
-    /// Starts monitoring a deadline. This method is called again for each extension, which retries any thread start
-    /// that failed.
+    /// Starts monitoring the deadline of a session, lock or lease. This method is called again whenever the deadline is
+    /// extended, so a thread that failed to start is retried then.
     /// </summary>
     public void Watch(LossMonitor monitor)
     {
@@ -124,7 +125,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
                 {
                     if (_idle > 1 || TryStart())
                         break;
-                    // The last idle thread must continue monitoring, so the callbacks run on the thread pool.
+                    // This is the last idle thread, and no new thread can be started. It must keep monitoring the
+                    // deadlines, so run the callbacks on the thread pool.
                     _ = cancelled.CancelAsync();
                     continue;
                 }
@@ -154,7 +156,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     }
 
     /// <summary>
-    /// Loses a dummy grant through the normal code path, so that the path is JIT-compiled before it is needed.
+    /// Simulates the loss of a dummy lock, so that the code that reports a loss is JIT-compiled before a real loss
+    /// occurs.
     /// </summary>
     private static void Rehearse()
     {
@@ -163,7 +166,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         using LossMonitor holding = new(clock, null, session, TimeSpan.FromSeconds(1), clock, (_, _) => { });
         holding.CheckedLostToken();
         session.Extend(new SessionLifetime(clock.Now(), TimeSpan.Zero, TimeSpan.Zero));
-        // Canceling the dummy tokens is the first work that these threads perform.
+        // This check finds the dummy session expired, so the deadline threads run their token cancellation code once in
+        // advance.
         session.Check();
     }
 

@@ -1,8 +1,9 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Defers a thread's posts to the loop until the thread has registered its continuation. A continuation that is
-/// registered after the response arrives is queued to the thread pool, where blocked callers can delay it indefinitely.
+/// Delays the inputs that a thread posts to the client loop until the thread has started to await the result. If the
+/// response arrived first, the continuation would be queued to the thread pool, where blocked callers can delay it
+/// indefinitely.
 /// </summary>
 internal static class DeferredPosts
 {
@@ -12,13 +13,14 @@ internal static class DeferredPosts
     [ThreadStatic]
     private static bool _isHolding;
 
-    /// <summary>Starts deferring posts on this thread.</summary>
+    /// <summary>Starts delaying the inputs that this thread posts to a client loop.</summary>
     /// <returns>
-    /// <see langword="false"/> if posts are already deferred, in which case the caller must not call <see cref="End"/>.
+    /// <see langword="false"/> if the thread is already delaying inputs, in which case the caller must not call
+    /// <see cref="End"/>.
     /// </returns>
     public static bool Begin() => !_isHolding && (_isHolding = true);
 
-    /// <summary>Defers a post if this thread is deferring.</summary>
+    /// <summary>Stores an input to be posted later, if <see cref="Begin"/> was called on this thread.</summary>
     /// <returns><see langword="false"/> if the caller must post the input itself.</returns>
     public static bool TryAdd(ClientLoop loop, in LoopInput input)
     {
@@ -33,7 +35,8 @@ internal static class DeferredPosts
         _isHolding = false;
         if (_held is not { Count: > 0 } held)
             return;
-        // Posting can start another deferral on this thread, which needs its own list.
+        // Posting an input can call Begin again on this thread. That nested call must not add to the list that is being
+        // enumerated.
         _held = null;
         foreach ((ClientLoop loop, LoopInput input) in held)
             loop.Post(input);

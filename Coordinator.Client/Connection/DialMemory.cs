@@ -8,8 +8,8 @@ namespace Coordinator.Client.Connection;
 internal sealed class DialMemory
 {
     /// <summary>
-    /// The time after which a new token request is started. A request that hangs, for example after a network change,
-    /// must not cause the session to expire.
+    /// The time after which a pending request for an access token is abandoned and a new one is started. A request that
+    /// hangs, for example after a network change, must not cause the session to expire.
     /// </summary>
     private static readonly TimeSpan TokenPatience = TimeSpan.FromSeconds(5);
 
@@ -24,7 +24,8 @@ internal sealed class DialMemory
     public HostAddresses AddressesOf(string host) => _hosts.GetOrAdd(host, static name => new HostAddresses(name));
 
     /// <summary>
-    /// Cancels pending token requests when the client stops, without waiting for the token provider to react.
+    /// Cancels pending requests for an access token when the client stops, without waiting for the token provider to
+    /// react.
     /// </summary>
     public void End() => _ = _ended.CancelAsync();
 

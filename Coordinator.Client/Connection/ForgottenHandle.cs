@@ -1,9 +1,9 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Releases the grant of a handle that is garbage-collected without being released, for example because a <c>using</c>
-/// is missing. Only the handle references this object, so both are collected together. Without it, the grant would be
-/// held until the process exits.
+/// Releases a lock whose handle is garbage-collected without having been disposed, for example because a <c>using</c>
+/// is missing. Only the handle references this object, so both are collected together. Without this finalizer, the lock
+/// would be held until the process exits.
 /// </summary>
 internal sealed class ForgottenHandle(ClientLoop loop, LossMonitor monitor) : IDisposable
 {

@@ -11,7 +11,8 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
     private readonly OngoingWork<IPAddress[]> _lookup = new(TimeSpan.FromSeconds(30));
     private readonly Lock _gate = new();
 
-    // Addresses that were tried first and have not worked since, each with the number of that attempt.
+    // The addresses that have not worked since they were last tried, each with the sequence number of that connection
+    // attempt.
     private readonly Dictionary<IPAddress, long> _tried = [];
     private volatile IPAddress[]? _known;
     private IPAddress? _serving;
@@ -54,7 +55,8 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
     }
 
     /// <summary>
-    /// Records a working address. The next connection tries it first unless <see cref="Fails"/> is called.
+    /// Records the address of a successful connection. The next connection tries that address first, unless
+    /// <see cref="Fails"/> is called.
     /// </summary>
     public void Serves(EndPoint? end)
     {
@@ -67,7 +69,7 @@ internal sealed class HostAddresses(Func<IPAddress[]> resolve)
         }
     }
 
-    /// <summary>Records that the working address has failed.</summary>
+    /// <summary>Records that the address of the last successful connection no longer works.</summary>
     public void Fails()
     {
         lock (_gate)

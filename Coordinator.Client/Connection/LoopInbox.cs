@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The input queue of the client loop, on which the loop also waits. Its size is bounded by the number of open calls
-/// and buffered stream items. This class is thread-safe.
+/// The input queue of the client loop. The loop thread blocks on this queue when it has no work. The queue size is
+/// bounded by the number of open calls and buffered stream items. This class is thread-safe.
 /// </summary>
 /// <param name="platform">
 /// The test platform to notify when the loop starts and stops waiting, or <see langword="null"/>.
@@ -30,7 +30,9 @@ internal sealed class LoopInbox(IClientPlatform? platform = null)
         }
     }
 
-    /// <summary>Ends the current wait, or the next wait if the loop is not waiting.</summary>
+    /// <summary>
+    /// Wakes the loop thread from <see cref="Wait"/>. If the thread is not waiting, its next wait returns immediately.
+    /// </summary>
     public void Signal()
     {
         lock (_gate)

@@ -10,27 +10,39 @@ internal enum LoopInputKind
     Taken,
 
     /// <summary>
-    /// A stream consumer has read all available items and reports the items that it has finished processing.
+    /// A stream consumer has read all available items and is waiting for more. The input also reports the items that
+    /// the consumer has finished processing.
     /// </summary>
     Waits,
     Connected,
     Disconnected,
     DeadlinePassed,
 
-    /// <summary>A caller is waiting to learn whether a grant is lost.</summary>
+    /// <summary>
+    /// A caller is waiting to learn whether a session or lock has been lost, so the client must check with the cluster
+    /// immediately.
+    /// </summary>
     InDoubt,
 
     /// <summary>A handle was garbage-collected without being released. See <see cref="ForgottenHandle"/>.</summary>
     Forgotten,
     Shutdown,
 
-    /// <summary>See <see cref="ClientGroups.ShareRevocation"/>.</summary>
+    /// <summary>
+    /// The client has started or finished revoking an abandoned write in another of its sessions. See
+    /// <see cref="ClientGroups.ShareRevocation"/>.
+    /// </summary>
     Revocation,
 
-    /// <summary>See <see cref="ClientLoop.StopWaiting"/>.</summary>
+    /// <summary>
+    /// The loop must stop waiting for the cluster to confirm releases and the shutdown. See
+    /// <see cref="ClientLoop.StopWaiting"/>.
+    /// </summary>
     StopWaiting,
 
-    /// <summary>See <see cref="ClientLoop.TimeOut"/>.</summary>
+    /// <summary>
+    /// The loop must fail all pending calls as if they had timed out. See <see cref="ClientLoop.TimeOut"/>.
+    /// </summary>
     TimeOut,
 }
 

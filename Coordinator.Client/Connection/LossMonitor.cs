@@ -4,13 +4,14 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Owns the LostToken of a session, grant or lease and monitors its deadline. Monitoring depends neither on the thread
-/// pool nor on the client loop, which a logger can block. A grant is lost when its session is lost. Invariant: a lost
-/// monitor never becomes valid again. This class is thread-safe.
+/// Owns the LostToken of a session, lock or lease (the subject) and cancels the token when the subject's deadline
+/// passes. Monitoring depends neither on the thread pool nor on the client loop, which a logger can block. A lock is
+/// lost when its session is lost. Invariant: a lost subject never becomes valid again. This class is thread-safe.
 /// </summary>
 internal sealed class LossMonitor : IDisposable
 {
-    // Longer than the time that the cluster is ever given to confirm a session that is in doubt.
+    // The maximum time that a caller blocks while the client checks whether the session is still valid after a wall
+    // clock jump. It is longer than the time that the client allows the cluster for that check.
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
 
     private readonly LossMonitor? _session;
@@ -20,7 +21,8 @@ internal sealed class LossMonitor : IDisposable
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _releaseRequested;
 
-    // Signals the grants that end with this session. It is separate from LostToken, whose user callbacks can block.
+    // Canceled when this session is lost, to notify the monitors of the session's locks. It is separate from LostToken
+    // because user callbacks on LostToken can block.
     private readonly CancellationTokenSource? _dependents;
     private readonly CancellationTokenRegistration _withSession;
     private CancellationTokenSource? _lostApart;
@@ -33,7 +35,9 @@ internal sealed class LossMonitor : IDisposable
     private volatile string? _releaseReason;
     private int _isLost;
 
-    /// <summary>Creates a monitor and starts watching its deadline.</summary>
+    /// <summary>
+    /// Creates a monitor and starts watching the deadline of the session, lock or lease in <paramref name="subject"/>.
+    /// </summary>
     /// <param name="lifetime">
     /// The lifetime of the subject, or <see langword="null"/> if it lasts as long as the session.
     /// </param>
@@ -74,7 +78,10 @@ internal sealed class LossMonitor : IDisposable
 
     public CancellationToken ReleaseRequested => _releaseRequested.Token;
 
-    /// <summary>The reason for the release request, or <see langword="null"/> if no release was requested.</summary>
+    /// <summary>
+    /// The reason why the holder was requested to release the lock, or <see langword="null"/> if no release was
+    /// requested.
+    /// </summary>
     public string? ReleaseReason => _releaseReason;
 
     private bool IsLost => Volatile.Read(ref _isLost) != 0;
@@ -82,9 +89,9 @@ internal sealed class LossMonitor : IDisposable
     private bool IsInDoubt => !IsLost && _clock.Now() is var now && Remaining(now) <= TimeSpan.Zero && LossDueIn(now) > TimeSpan.Zero;
 
     /// <summary>
-    /// Returns the LostToken, which is already canceled if the deadline has passed, even if no thread has noticed that
-    /// yet. If the cluster must confirm the session first, this method blocks briefly for the response. Never call it
-    /// on the client's own threads.
+    /// Returns the LostToken after checking the deadline, so that the token is already canceled if the deadline has
+    /// passed. If a wall clock jump has made the state of the session uncertain, this method blocks briefly until the
+    /// cluster responds. Never call it on the client's own threads.
     /// </summary>
     public CancellationToken CheckedLostToken()
     {
@@ -110,14 +117,19 @@ internal sealed class LossMonitor : IDisposable
         }
     }
 
-    /// <summary>Returns whether the subject is known to be lost, without waiting for the cluster.</summary>
+    /// <summary>
+    /// Returns whether the monitored session, lock or lease is known to be lost, without waiting for the cluster.
+    /// </summary>
     public bool IsKnownLost()
     {
         Check();
         return IsLost;
     }
 
-    /// <summary>If the subject is lost, waits until its token is canceled.</summary>
+    /// <summary>
+    /// Waits until the LostToken is canceled if the monitored session, lock or lease is lost. Otherwise, returns
+    /// immediately.
+    /// </summary>
     public void AwaitToken()
     {
         if (IsLost)
@@ -139,8 +151,8 @@ internal sealed class LossMonitor : IDisposable
             if (lifetime is null || _isDisposed)
                 return;
             _isWatched = true;
-            // Check periodically instead of once at the deadline. Timers stop while the machine sleeps, but the clocks
-            // continue.
+            // Check the deadline periodically instead of setting one timer for it. Timers stop while the machine
+            // sleeps, so a single timer would fire too late.
             if (_clock.IsSystem)
             {
                 DeadlineThreads.OfProcess.Watch(this);
@@ -154,14 +166,14 @@ internal sealed class LossMonitor : IDisposable
     }
 
     /// <summary>
-    /// Marks the subject as lost and schedules the cancellation of its token. User callbacks run on another thread and
-    /// do not block the caller. See <see cref="AwaitToken"/>.
+    /// Marks the monitored session, lock or lease as lost and schedules the cancellation of its LostToken. User
+    /// callbacks run on another thread and do not block the caller. See <see cref="AwaitToken"/>.
     /// </summary>
     public void Lose()
     {
         if (Interlocked.Exchange(ref _isLost, 1) != 0)
             return;
-        // Notify the grants first, because application code is running under them.
+        // Mark the session's locks as lost first, because application code is running under their protection.
         _dependents?.Cancel();
         TellApart();
         _clock.Platform?.BeginCancelling(_lost.Token);
@@ -181,7 +193,8 @@ internal sealed class LossMonitor : IDisposable
     }
 
     /// <summary>
-    /// Stops monitoring after a release. The token remains usable, because a handle can return it at any time.
+    /// Stops monitoring after the lock or lease is released. The LostToken remains usable, because the application can
+    /// still read it from the handle.
     /// </summary>
     public void Dispose()
     {
@@ -251,7 +264,7 @@ internal sealed class LossMonitor : IDisposable
         return IsLost && shorter > TimeSpan.Zero ? TimeSpan.Zero : shorter;
     }
 
-    /// <summary>Marks the subject as lost if its deadline has passed.</summary>
+    /// <summary>Marks the monitored session, lock or lease as lost if its deadline has passed.</summary>
     public void Check()
     {
         _session?.Check();

@@ -3,11 +3,13 @@ using System.Diagnostics;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Runs a prerequisite of a connection that can take longer than one connection attempt. The work continues when its
-/// attempt is aborted, and the next attempt uses the result. This class is thread-safe and runs only on its callers'
-/// threads.
+/// Runs a preparation step for a connection, such as a DNS lookup, that can take longer than one connection attempt.
+/// The step continues if the attempt is aborted, and the next attempt uses its result. This class is thread-safe and
+/// runs only on its callers' threads.
 /// </summary>
-/// <param name="ageMax">The age after which earlier work is ignored and the work is started again.</param>
+/// <param name="ageMax">
+/// The age after which an earlier run of the step is ignored and the step is started again.
+/// </param>
 internal sealed class OngoingWork<T>(TimeSpan ageMax)
 {
     private readonly Lock _gate = new();

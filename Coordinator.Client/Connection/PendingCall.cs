@@ -23,7 +23,10 @@ internal class PendingCall(Operation operation)
         set => Volatile.Write(ref _passedOnTo, value);
     }
 
-    /// <summary>Whether the call is a release. See <see cref="IClientPlatform.Finishing"/>.</summary>
+    /// <summary>
+    /// Whether the call releases a lock or lease. The test platform is notified of such calls through
+    /// <see cref="IClientPlatform.Finishing"/>.
+    /// </summary>
     public bool IsFinishing { get; init; }
 
     /// <summary>Whether the caller has canceled the call, possibly before it was submitted.</summary>

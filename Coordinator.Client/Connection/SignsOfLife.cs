@@ -1,6 +1,8 @@
 namespace Coordinator.Client.Connection;
 
-/// <summary>The keep-alive action that a connection needs now in order to detect a dead peer.</summary>
+/// <summary>
+/// The action that the client must take now to keep a connection alive or to detect that the server is dead.
+/// </summary>
 internal enum LifeSign
 {
     None,
@@ -17,12 +19,14 @@ internal enum LifeSign
 
 /// <summary>Decides when to ping the server and when to consider the connection dead.</summary>
 /// <remarks>
-/// A server that owes a response is pinged early. Either its machine is unresponsive, or the request is waiting for a
-/// lock and the server responds to the ping immediately. On a slow link, the pong arrives after all data in flight. All
-/// times are relative to an arbitrary origin. <see cref="Heard"/> can be called from a different thread than the other
-/// members.
+/// While a request is outstanding, the server is pinged early to find out why it has not responded. If the request is
+/// only waiting for a lock, the server responds to the ping immediately. If the server's machine is unresponsive, the
+/// ping times out. On a slow link, the pong arrives after all data in flight. All times are relative to an arbitrary
+/// origin. <see cref="Heard"/> can be called from a different thread than the other members.
 /// </remarks>
-/// <param name="interval">The idle time before a server that owes no response is pinged. Zero disables pings.</param>
+/// <param name="interval">
+/// The idle time before the server is pinged if no request is outstanding. Zero disables pings.
+/// </param>
 /// <param name="timeout">
 /// The time that the server has to respond. If it is infinite, unsolicited pongs are sent instead of pings.
 /// </param>
@@ -32,14 +36,14 @@ internal sealed class SignsOfLife(TimeSpan interval, TimeSpan timeout, TimeSpan 
     private static readonly TimeSpan AnswerUsual = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The ping timeout while a response is owed. A server that is unresponsive for this long also loses its
-    /// leadership.
+    /// The ping timeout while a request is outstanding. A server that is unresponsive for this long would also lose its
+    /// Raft leadership.
     /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// A check that runs this much later than scheduled means that this process was paused, and a response might be
-    /// waiting unread.
+    /// If a connection check runs more than this much later than scheduled, this process is assumed to have been
+    /// paused. The ping timeout then restarts, because the response might have arrived but not been read.
     /// </summary>
     private static readonly TimeSpan LateMax = TimeSpan.FromMilliseconds(250);
 
@@ -61,7 +65,7 @@ internal sealed class SignsOfLife(TimeSpan interval, TimeSpan timeout, TimeSpan 
     /// <summary>Records that a blocked write completed because the server read data.</summary>
     public void Took(TimeSpan now) => _tookAt = now;
 
-    /// <summary>Records that a message was sent for which the server owes a response.</summary>
+    /// <summary>Records that a request was sent, so that a response from the server is now expected.</summary>
     public void Sent(TimeSpan now)
     {
         if (!Owes)

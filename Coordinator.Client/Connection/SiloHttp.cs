@@ -14,7 +14,7 @@ internal static class SiloHttp
     {
         if (options.Token is { } given && AccessToken.Problem(given) is { } problem)
             throw new ArgumentException(problem, nameof(options));
-        // An unreachable endpoint uses only its share of the request timeout.
+        // Divide the request timeout among the endpoints, so that one unreachable endpoint cannot use all of it.
         SocketsHttpHandler handler = new() { ConnectTimeout = options.RequestTimeout / (options.Endpoints.Count + 1) };
         try
         {

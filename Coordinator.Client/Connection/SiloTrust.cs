@@ -6,7 +6,7 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// Validates server certificates against a configured certificate authority or fingerprint instead of the system trust
-/// store. Invariant: only what the options specify is trusted.
+/// store. Invariant: if the options specify an authority or a fingerprint, no other certificate is trusted.
 /// </summary>
 internal static class SiloTrust
 {
@@ -15,7 +15,8 @@ internal static class SiloTrust
     public static void Use(SslClientAuthenticationOptions security, RemoteCertificateValidationCallback? trust)
     {
         security.RemoteCertificateValidationCallback = trust;
-        // The runtime builds a chain before it invokes the callback. That chain does not affect the decision.
+        // The .NET runtime builds a certificate chain before it invokes the callback. This policy applies only to that
+        // chain, which does not decide whether the certificate is trusted.
         security.CertificateChainPolicy = trust is null ? null : TrustedAuthority.OfWhatIsHere();
     }
 
@@ -33,8 +34,8 @@ internal static class SiloTrust
     }
 
     /// <summary>
-    /// Creates a callback that accepts certificates for the target host that an authority in <paramref name="file"/>
-    /// has signed. Call it for each connection, because the file can change.
+    /// Creates a callback that accepts a certificate if it matches the target host and was signed by an authority in
+    /// <paramref name="file"/>. Call this method for each connection, because the file can change.
     /// </summary>
     /// <exception cref="IOException">The file cannot be read or contains no certificate.</exception>
     public static RemoteCertificateValidationCallback OfAuthority(string file)

@@ -9,7 +9,7 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// Opens connections with blocking calls, so that DNS, TLS and the handshake need no thread pool thread. It falls back
-/// to the runtime's WebSocket for proxies, cookies, credentials, compression and HTTP/2.
+/// to <see cref="ClientWebSocket"/> for proxies, cookies, credentials, compression and HTTP/2.
 /// </summary>
 /// <param name="memory">The state of the client's earlier connection attempts.</param>
 /// <param name="stalled">Called repeatedly while a write is blocked. See <see cref="SocketStream"/>.</param>
@@ -75,8 +75,8 @@ internal sealed class SocketDialer(
     }
 
     /// <summary>
-    /// Performs the handshake through the runtime's WebSocket, which sends the user's headers and validates the
-    /// response.
+    /// Connects the socket and performs the WebSocket handshake through <see cref="ClientWebSocket"/>, which sends the
+    /// user's headers and validates the response.
     /// </summary>
     /// <param name="trust">
     /// The validation callback from the client options, which <c>ConfigureWebSocket</c> might have replaced.
@@ -95,8 +95,8 @@ internal sealed class SocketDialer(
         };
         if (wanted.RemoteCertificateValidationCallback == trust)
             SiloTrust.Use(security, trust);
-        // ClientWebSocket rejects these settings when it is given a custom invoker, and it must not send keep-alives
-        // itself.
+        // Reset these options. ClientWebSocket rejects certificate and proxy settings when it is given a custom
+        // invoker, and keep-alive pings are sent by BlockingWebSocket instead.
         wanted.KeepAliveInterval = TimeSpan.Zero;
         wanted.ClientCertificates = new X509CertificateCollection();
         wanted.RemoteCertificateValidationCallback = null;

@@ -5,8 +5,9 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Performs the I/O of one connection. A dedicated thread connects and reads, and the loop thread writes. The link
-/// notifies the loop once when it is connected, and once, as its last input, when it is disconnected.
+/// Performs the I/O of one connection. A dedicated thread connects and reads, and the client loop's thread writes. This
+/// class notifies the <see cref="ClientLoop"/> once when the connection opens and once when it ends. No notification
+/// follows the disconnect.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The disposable fields hold no resources unless a wait handle is used.")]
 internal sealed class SocketLink
@@ -19,8 +20,8 @@ internal sealed class SocketLink
     private readonly Thread _reader;
     private readonly CancellationTokenSource _aborted = new();
 
-    // Bounded by the client's open requests. Each request is queued at most once, and a stream also queues what it
-    // abandoned.
+    // The queue of outgoing frames is bounded by the number of open requests, because each request is queued at most
+    // once. A watch can also queue an Abandon frame for its previous request.
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _outgoing = new();
     private readonly byte[] _message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
@@ -87,7 +88,8 @@ internal sealed class SocketLink
         // Any exception ends the connection. The reader thread reports the disconnect to the loop.
         catch (Exception e)
         {
-            // Unless the client closed the connection, the server has stopped reading or is unresponsive.
+            // If the client did not close the connection itself, the server has stopped reading or is unresponsive. Try
+            // the host's other addresses first next time.
             if (_reason is null)
                 _dialer.Avoid(_uri);
             Abort(Describe(e));
@@ -111,7 +113,7 @@ internal sealed class SocketLink
                 _reader.Join(patience);
             }
         }
-        // The connection ends without the close handshake.
+        // If the close handshake fails, abort the connection instead.
         catch (Exception e)
         {
             Abort(Describe(e));
@@ -152,8 +154,8 @@ internal sealed class SocketLink
             // Record the reason before the socket is closed, so that the writer's resulting error does not hide it.
             _reason ??= reason;
         }
-        // Any exception, including one from the user's ConfigureWebSocket, ends the connection. The machine decides
-        // what happens next.
+        // Any exception, including one from the user's ConfigureWebSocket callback, ends the connection. The client's
+        // state machine decides whether to reconnect.
         catch (Exception e)
         {
             reason = Describe(e);

@@ -10,8 +10,8 @@ namespace Coordinator.Client.Connection;
 /// <param name="stallMax">The time without write progress after which the server is considered dead.</param>
 internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stalled) : Stream
 {
-    // Any socket that reports being writable accepts this many bytes. A larger send could block partway, and a send
-    // that times out does not report how much it has sent.
+    // The maximum size of one send call. A socket that reports being writable always accepts this many bytes. A larger
+    // send could block partway, and a send that times out does not report how much it has sent.
     private const int PieceBytes = 4096;
     private static readonly TimeSpan StallInterval = TimeSpan.FromMilliseconds(100);
 

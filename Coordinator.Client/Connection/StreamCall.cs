@@ -5,13 +5,13 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The consumer side of a stream. The consumer announces each wait and is woken only after that announcement (see
-/// <see cref="DeferredPosts"/>). Invariant: when the consumer learns that the stream has ended, the call is already
-/// complete with the reason.
+/// The consumer side of a stream, such as a watch. The consumer notifies the client loop each time it starts to wait
+/// for items, and the loop wakes it only after that notification (see <see cref="DeferredPosts"/>). Invariant: when the
+/// consumer learns that the stream has ended, the call's task already contains the reason.
 /// </summary>
 internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
 {
-    // The machine bounds this queue by suspending a watch whose consumer falls behind.
+    // This queue is bounded because the client's state machine suspends a watch whose consumer falls behind.
     private readonly ConcurrentQueue<StreamItem> _items = new();
     private TaskCompletionSource _woken = new();
     private int _isWaiting;
@@ -34,8 +34,8 @@ internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
     public void BeginWait() => Interlocked.Exchange(ref _isWaiting, 1);
 
     /// <summary>
-    /// Wakes a waiting consumer if items are available or the stream has ended. The loop calls this method outside its
-    /// turns.
+    /// Wakes a waiting consumer if items are available or the stream has ended. The client loop calls this method after
+    /// it has left its lock.
     /// </summary>
     public void Wake()
     {

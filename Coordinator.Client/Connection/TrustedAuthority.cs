@@ -43,8 +43,8 @@ internal static class TrustedAuthority
     }
 
     /// <summary>
-    /// Creates a chain policy that uses only locally available certificates. By default, the runtime downloads missing
-    /// certificates, which can outlast the connection timeout on a network that drops such requests.
+    /// Creates a chain policy that uses only locally available certificates. By default, .NET downloads missing
+    /// certificates, which can take longer than the connection timeout if the network drops those requests.
     /// </summary>
     public static X509ChainPolicy OfWhatIsHere() => new()
     {
@@ -62,8 +62,8 @@ internal static class TrustedAuthority
         chain.ChainPolicy = OfWhatIsHere();
         chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
         chain.ChainPolicy.ApplicationPolicy.Add(new Oid(purpose));
-        // The runtime trusts only root certificates, so allow an unknown issuer at the top of the chain. All other
-        // checks must pass.
+        // X509Chain can trust only root certificates, but the configured authority can be an intermediate certificate.
+        // Therefore, allow an unknown issuer at the top of the chain. All other checks must pass.
         chain.ChainPolicy.VerificationFlags = X509VerificationFlags.AllowUnknownCertificateAuthority;
         if (sent is not null)
             chain.ChainPolicy.ExtraStore.AddRange(sent.ChainPolicy.ExtraStore);
@@ -72,14 +72,15 @@ internal static class TrustedAuthority
     }
 
     /// <summary>
-    /// Compares two certificates byte for byte. The runtime's equality uses only the issuer and serial number, which
-    /// can be forged.
+    /// Compares two certificates byte for byte. <c>X509Certificate.Equals</c> compares only the issuer and serial
+    /// number, which can be forged.
     /// </summary>
     private static bool IsSame(X509Certificate2 one, X509Certificate2 other) => one.RawDataMemory.Span.SequenceEqual(other.RawDataMemory.Span);
 
     /// <summary>
-    /// Validates a certificate against the current content of the file. An unreadable file, which might be in the
-    /// middle of being replaced, rejects only this connection.
+    /// Returns whether an authority in <paramref name="file"/> has signed the certificate. The file is read on each
+    /// call. If it is unreadable, for example because it is being replaced, the method returns <see langword="false"/>
+    /// and only this connection is rejected.
     /// </summary>
     public static bool HasSigned(string file, X509Certificate certificate, X509Chain? sent, string purpose)
     {

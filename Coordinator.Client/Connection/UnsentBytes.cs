@@ -3,8 +3,9 @@ using System.Net.Sockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Limits the data that the operating system has accepted but not yet sent. Without a limit, that can be megabytes. On
-/// a slow link, a keep-alive would then be delayed beyond the session TTL, and send progress would be invisible.
+/// Limits the amount of data that the operating system has accepted for a socket but not yet sent. Without a limit, the
+/// backlog can reach megabytes. On a slow link, it would delay a keep-alive beyond the session TTL, and the sender
+/// could not detect whether data is still being transmitted.
 /// </summary>
 internal static class UnsentBytes
 {
@@ -13,7 +14,10 @@ internal static class UnsentBytes
     // TCP_NOTSENT_LOWAT, which .NET does not define.
     private const int LinuxOption = 25;
 
-    /// <summary>Applies the limit on Linux.</summary>
+    /// <summary>
+    /// Limits the number of unsent bytes that the operating system buffers for a socket. This method has an effect only
+    /// on Linux.
+    /// </summary>
     /// <param name="socket">A TCP socket. Accepted sockets inherit the limit from a listening socket.</param>
     public static void Limit(Socket socket)
     {

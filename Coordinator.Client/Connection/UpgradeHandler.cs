@@ -82,7 +82,8 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
     }
 
     /// <summary>
-    /// An empty response body. The client uses the connection directly, so the reader of the response must not get it.
+    /// An empty response body. It prevents <see cref="System.Net.WebSockets.ClientWebSocket"/> from taking over the
+    /// connection's stream, which the client reads directly.
     /// </summary>
     private sealed class NoContent : HttpContent
     {

@@ -1,13 +1,17 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Runs work under a grant. The work starts only while the grant is held, and never succeeds after a loss.
+/// Runs a callback under the protection of a lock or other grant. The callback starts only if the lock is still held.
+/// If the lock is lost while the callback runs, the call fails even if the callback succeeds.
 /// </summary>
 internal static class WorkWhileHeld
 {
-    /// <param name="isHeld">Checks the clocks, and cancels <paramref name="lost"/> if the deadline has passed.</param>
+    /// <summary>Runs <paramref name="work"/> with a token that is canceled if the lock is lost.</summary>
+    /// <param name="isHeld">
+    /// Returns whether the lock is still held. It cancels <paramref name="lost"/> if the lock's deadline has passed.
+    /// </param>
     /// <exception cref="LockLostException">
-    /// The grant was not held at the start, or was lost before the work ended.
+    /// The lock was not held at the start, or was lost before the work ended.
     /// </exception>
     public static async Task RunAsync(
         string name, Func<CancellationToken, Task> work, Func<bool> isHeld, CancellationToken lost, CancellationToken cancellationToken)
@@ -20,12 +24,14 @@ internal static class WorkWhileHeld
         {
             await work(either.Token).ConfigureAwait(false);
         }
-        // Libraries wrap a cancellation in their own exceptions, and interrupted work can fail in any way.
+        // After the lock is lost, report any exception as a lost lock. Libraries wrap a cancellation in their own
+        // exceptions, and interrupted work can fail in any way.
         catch (Exception e) when (e is not LockLostException && IsLost())
         {
             throw Lost(e);
         }
-        // Work that polls the token returns normally, although it may be incomplete.
+        // A callback that polls the token can stop early and return normally, so check for a lost lock even without an
+        // exception.
         if (IsLost())
             throw Lost(null);
 

@@ -7,9 +7,9 @@ namespace Coordinator.Client;
 
 /// <summary>Provides leader elections.</summary>
 /// <remarks>
-/// One candidate for a name is the leader and publishes a value. When the leadership ends, the next candidate in the
-/// queue becomes the leader. A client has one campaign per name at a time, and further callers in the same client wait
-/// for it to end.
+/// In each election, one candidate is the leader and publishes a value. When the leadership ends, the next candidate in
+/// the queue becomes the leader. A client runs one campaign per election at a time, and other callers that use the same
+/// client wait for that campaign to end.
 /// </remarks>
 public class CoordinatorElections : CoordinatorHoldings
 {

@@ -54,7 +54,7 @@ public sealed class TooManyOpenRequestsException(string message)
 /// <see cref="CoordinatorClientOptions.RequestTimeout"/> and nothing was changed.
 /// </summary>
 /// <remarks>
-/// The request was a read, was never sent, or was an acquire that the client withdraws in the background.
+/// The request was a read, was never sent, or was an acquire request that the client cancels in the background.
 /// </remarks>
 /// <param name="message">The message that describes the error.</param>
 public sealed class CoordinatorTimeoutException(string message) : TimeoutException(message)
@@ -70,22 +70,22 @@ public sealed class CoordinatorTimeoutException(string message) : TimeoutExcepti
 
 /// <summary>
 /// The exception that is thrown when a wait times out before the lock, permit, lease or leadership is available. The
-/// cluster has confirmed that the caller holds nothing.
+/// cluster has confirmed that the resource was not granted to the caller.
 /// </summary>
-/// <param name="name">The name that was not available.</param>
+/// <param name="name">The name of the resource that was not available.</param>
 /// <param name="message">The message that describes the error.</param>
 /// <param name="description">
-/// The holders and waiters of the name, or <see langword="null"/> if they are unknown.
+/// The holders and waiters of the resource, or <see langword="null"/> if they are unknown.
 /// </param>
 public sealed class LockNotAcquiredException(string name, string message, HoldingDescription? description = null)
     : TimeoutException(message)
 {
-    /// <summary>Gets the name that was not available.</summary>
+    /// <summary>Gets the name of the lock, semaphore, lease or election that was not available.</summary>
     public string Name { get; } = name;
 
-    /// <summary>Gets the holders and waiters of the name just after the wait ended.</summary>
+    /// <summary>Gets the holders and waiters of the resource just after the wait timed out.</summary>
     /// <value>
-    /// The description, or <see langword="null"/> if the name was no longer in use or the description could not be
+    /// The description, or <see langword="null"/> if the resource was no longer in use or the description could not be
     /// read.
     /// </value>
     public HoldingDescription? Description { get; } = description;

@@ -49,7 +49,9 @@ public static class ErrorCodes
     public const ErrorCode QuotaExceeded = ErrorCode.QuotaExceeded;
     /// <summary>The maximum number of access tokens has been reached.</summary>
     public const ErrorCode TooManyTokens = ErrorCode.TooManyTokens;
-    /// <summary>The session has ended or never existed. All of its grants have been released.</summary>
+    /// <summary>
+    /// The session has ended or never existed. All locks and other resources that it held have been released.
+    /// </summary>
     public const ErrorCode SessionNotFound = ErrorCode.SessionNotFound;
     /// <summary>The lock was not acquired because another session holds it.</summary>
     public const ErrorCode LockNotAcquired = ErrorCode.LockNotAcquired;
@@ -65,7 +67,7 @@ public static class ErrorCodes
     /// The client already acknowledged the response to this request ID, so the result is no longer stored.
     /// </summary>
     public const ErrorCode RequestIdStale = ErrorCode.RequestIdStale;
-    /// <summary>The maximum number of requests is already waiting for the name.</summary>
+    /// <summary>The maximum number of requests is already waiting for the resource.</summary>
     public const ErrorCode TooManyWaiters = ErrorCode.TooManyWaiters;
     /// <summary>The session already holds or waits for the maximum number of resources.</summary>
     public const ErrorCode TooManyHoldings = ErrorCode.TooManyHoldings;
@@ -73,7 +75,7 @@ public static class ErrorCodes
     public const ErrorCode TooManyOpenRequests = ErrorCode.TooManyOpenRequests;
     /// <summary>The group has reached its maximum number of sessions.</summary>
     public const ErrorCode TooManySessions = ErrorCode.TooManySessions;
-    /// <summary>The request is not waiting and holds nothing.</summary>
+    /// <summary>The specified acquire request is neither waiting in a queue nor holding a resource.</summary>
     public const ErrorCode NotWaiting = ErrorCode.NotWaiting;
     /// <summary>The request ID was already used for a different operation.</summary>
     public const ErrorCode RequestMismatch = ErrorCode.RequestMismatch;
@@ -108,7 +110,8 @@ public static class ErrorCodes
     /// <summary>The request did not complete before its deadline.</summary>
     public const ErrorCode DeadlineExceeded = ErrorCode.DeadlineExceeded;
     /// <summary>
-    /// The names in the request belong to more than one group, or to a different group than the session.
+    /// The resources or keys in the request belong to more than one Raft group, or to a group other than the session's
+    /// group.
     /// </summary>
     public const ErrorCode SpansGroups = ErrorCode.SpansGroups;
     /// <summary>An internal error occurred.</summary>
@@ -118,8 +121,8 @@ public static class ErrorCodes
     /// </summary>
     public const ErrorCode ReplicaBehind = ErrorCode.ReplicaBehind;
     /// <summary>
-    /// The caller has seen a later state than the group has. A database was rolled back, or the caller's position
-    /// belongs to another cluster or group.
+    /// The caller has already seen a newer state than the group's current state. Either a database was rolled back, or
+    /// the log position that the caller sent belongs to another cluster or group.
     /// </summary>
     public const ErrorCode RolledBack = ErrorCode.RolledBack;
     /// <summary>The maximum number of watches is already open.</summary>
@@ -150,11 +153,13 @@ public static class ErrorCodes
     public const ErrorCode AnswerTooLarge = ErrorCode.AnswerTooLarge;
     /// <summary>The state of the group has reached its size limit. Delete keys or release resources first.</summary>
     public const ErrorCode ConfigurationFull = ErrorCode.ConfigurationFull;
-    /// <summary>The semaphore is in use with a different limit.</summary>
+    /// <summary>The semaphore is already in use with a permit limit that differs from the requested limit.</summary>
     public const ErrorCode LimitMismatch = ErrorCode.LimitMismatch;
     /// <summary>Another reader is upgrading the lock or holds the right to upgrade it.</summary>
     public const ErrorCode UpgradeInProgress = ErrorCode.UpgradeInProgress;
-    /// <summary>The wait would close a cycle of sessions that wait for each other.</summary>
+    /// <summary>
+    /// Waiting would cause a deadlock, because the sessions involved would wait for each other in a cycle.
+    /// </summary>
     public const ErrorCode DeadlockDetected = ErrorCode.DeadlockDetected;
     /// <summary>The lease was released, has expired, or never existed.</summary>
     public const ErrorCode LeaseNotFound = ErrorCode.LeaseNotFound;
@@ -162,43 +167,50 @@ public static class ErrorCodes
     public const ErrorCode CandidateNotFound = ErrorCode.CandidateNotFound;
     /// <summary>The group has reached its maximum number of leases.</summary>
     public const ErrorCode TooManyLeases = ErrorCode.TooManyLeases;
-    /// <summary>The request matches several grants of the session with different permit counts.</summary>
+    /// <summary>
+    /// The session holds several grants of the semaphore with different permit counts, and the request does not
+    /// identify which grant it refers to.
+    /// </summary>
     public const ErrorCode HoldingAmbiguous = ErrorCode.HoldingAmbiguous;
     /// <summary>The session has reached the maximum number of reentries into the lock.</summary>
     public const ErrorCode TooManyReentries = ErrorCode.TooManyReentries;
     /// <summary>
-    /// The group is in its grace period after a restore or data loss, and grants nothing until the period ends.
+    /// The group was restored or has recovered from data loss. It grants no locks until a grace period has passed,
+    /// because former holders might still be working.
     /// </summary>
     public const ErrorCode GrantsHeldBack = ErrorCode.GrantsHeldBack;
     /// <summary>The semaphore's limit or the requested number of permits is out of range.</summary>
     public const ErrorCode InvalidPermits = ErrorCode.InvalidPermits;
     /// <summary>The job was never registered or has been removed.</summary>
     public const ErrorCode JobNotFound = ErrorCode.JobNotFound;
-    /// <summary>The job is running, or running instances still register it.</summary>
+    /// <summary>The job is running, or is still registered by a running application instance.</summary>
     public const ErrorCode JobInUse = ErrorCode.JobInUse;
     /// <summary>The job is paused.</summary>
     public const ErrorCode JobPaused = ErrorCode.JobPaused;
     /// <summary>
-    /// The run is not due yet according to the leading server's clock, or its retry delay has not elapsed.
+    /// The job run is not due yet according to the leading server's clock, or its retry delay has not elapsed.
     /// </summary>
     public const ErrorCode RunNotDue = ErrorCode.RunNotDue;
     /// <summary>This run of the job, or a later run, has already been started.</summary>
     public const ErrorCode RunAlreadyStarted = ErrorCode.RunAlreadyStarted;
-    /// <summary>A different schedule is in effect for the job.</summary>
+    /// <summary>The job's current schedule differs from the schedule that the request refers to.</summary>
     public const ErrorCode ScheduleReplaced = ErrorCode.ScheduleReplaced;
     /// <summary>The group or the session has reached its maximum number of jobs.</summary>
     public const ErrorCode TooManyJobs = ErrorCode.TooManyJobs;
     /// <summary>No rollout exists for these settings.</summary>
     public const ErrorCode ReleaseNotFound = ErrorCode.ReleaseNotFound;
-    /// <summary>An instance rejected the settings in the rollout.</summary>
+    /// <summary>An application instance rejected the settings that are being rolled out.</summary>
     public const ErrorCode ReleaseRefused = ErrorCode.ReleaseRefused;
-    /// <summary>No instance has validated the settings in the rollout.</summary>
+    /// <summary>No application instance has validated the settings that are being rolled out.</summary>
     public const ErrorCode ReleaseNotChecked = ErrorCode.ReleaseNotChecked;
-    /// <summary>Another rollout of these settings is active for some instances. Publish or drop it first.</summary>
+    /// <summary>
+    /// Another rollout of these settings is already active on some application instances. Publish or drop that rollout
+    /// first.
+    /// </summary>
     public const ErrorCode ReleaseInProgress = ErrorCode.ReleaseInProgress;
     /// <summary>
-    /// A hold time or delay is out of range, or <see cref="AcquireOptions.MaxHold"/> is too short for the client to
-    /// return the grant.
+    /// A hold time or lock delay is out of range, or <see cref="AcquireOptions.MaxHold"/> is so short that the lock
+    /// expires before the client can return it.
     /// </summary>
     public const ErrorCode InvalidHoldTime = ErrorCode.InvalidHoldTime;
     /// <summary>The request acquires more than 32 resources at once.</summary>

@@ -8,7 +8,7 @@ namespace Coordinator.Client;
 /// <remarks>A <see cref="TimeSpan"/> converts implicitly to options that set only <see cref="Wait"/>.</remarks>
 public sealed record AcquireOptions
 {
-    /// <summary>Gets the maximum time to wait for the grant.</summary>
+    /// <summary>Gets the maximum time to wait for the resource to become available.</summary>
     /// <value>
     /// At most one day. Zero tries once, and <see cref="Timeout.InfiniteTimeSpan"/> waits without limit. The default is
     /// <see langword="null"/>, which means that the <c>Acquire</c> methods wait without limit and the <c>TryAcquire</c>
@@ -17,16 +17,16 @@ public sealed record AcquireOptions
     public TimeSpan? Wait { get; init; }
 
     /// <summary>
-    /// Gets the time after the grant at which the cluster revokes it and <see cref="HoldingHandle.LostToken"/> is
-    /// canceled.
+    /// Gets the maximum time for which the lock can be held. After this time, the cluster revokes the lock and
+    /// <see cref="HoldingHandle.LostToken"/> is canceled.
     /// </summary>
     /// <value>
     /// A time that exceeds <see cref="CoordinatorClientOptions.DriftMargin"/> and is at most one day. Zero (the
     /// default) and <see cref="Timeout.InfiniteTimeSpan"/> mean no limit.
     /// </value>
     /// <remarks>
-    /// Allow several round trips to the cluster. If three grants in a row expire before the client can return them, the
-    /// acquire fails with <see cref="ErrorCode.InvalidHoldTime"/>.
+    /// Allow enough time for several round trips to the cluster. If the lock expires three times in a row before the
+    /// client can return it, the call fails with <see cref="ErrorCode.InvalidHoldTime"/>.
     /// </remarks>
     public TimeSpan MaxHold { get; init; }
 
@@ -39,8 +39,8 @@ public sealed record AcquireOptions
     public TimeSpan LockDelay { get; init; }
 
     /// <summary>
-    /// Gets the minimum time after the grant of an exclusive lock in which no other caller can acquire it, even if the
-    /// holder releases it or fails.
+    /// Gets the minimum time for which an exclusive lock stays unavailable to other callers after it is granted, even
+    /// if the holder releases it or fails.
     /// </summary>
     /// <value>At most one day. The default is zero.</value>
     /// <remarks>
@@ -134,7 +134,7 @@ public sealed record AcquireOptions
         IsKept = KeepAfterRelease,
     };
 
-    // Other code controls the activity ID, so an invalid ID is dropped instead of failing the acquire.
+    // Other code controls the activity ID, so an invalid ID is dropped instead of failing the acquire request.
     internal static string CurrentTraceId =>
         Activity.Current?.Id is { } id && ResourceName.LabelProblem(id) is null ? id : "";
 }

@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// The base class for locks, semaphores, elections and leases. It provides methods that inspect grants and release the
-/// grants of other clients.
+/// The base class for the operations on locks, semaphores, elections and leases. It provides methods that inspect these
+/// resources and release resources that other clients hold.
 /// </summary>
 /// <remarks>
 /// All methods throw <see cref="ArgumentException"/> for an invalid name, <see cref="CoordinatorTimeoutException"/> if
@@ -17,8 +17,8 @@ namespace Coordinator.Client;
 public abstract class CoordinatorHoldings
 {
     /// <summary>
-    /// The maximum time spent looking up the holders after a wait times out, so that the caller still gets its
-    /// exception promptly.
+    /// The maximum time spent looking up a lock's current holders for the message of a
+    /// <see cref="LockNotAcquiredException"/>. The limit ensures that the caller still gets the exception promptly.
     /// </summary>
     private static readonly TimeSpan ReasonMax = TimeSpan.FromSeconds(2);
 
@@ -34,10 +34,12 @@ public abstract class CoordinatorHoldings
 
     internal ClientGroups Groups { get; }
 
-    /// <summary>Gets the holders of a name and its waiters in queue order.</summary>
-    /// <param name="name">The name to describe.</param>
+    /// <summary>
+    /// Gets the current holders of a resource and the requests that are waiting for it, in queue order.
+    /// </summary>
+    /// <param name="name">The name of the resource.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
-    /// <returns>The description, or <see langword="null"/> if the name has no holders or waiters.</returns>
+    /// <returns>The description, or <see langword="null"/> if the resource has no holders or waiters.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<HoldingDescription?> DescribeAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -45,43 +47,44 @@ public abstract class CoordinatorHoldings
         return await ReadDescriptionAsync(name, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Lists the names that start with a prefix and have holders or waiters, across all groups.</summary>
+    /// <summary>
+    /// Lists the resources that have holders or waiters and whose names start with a prefix, across all groups.
+    /// </summary>
     /// <remarks>The list is read in pages, so it may or may not reflect concurrent changes.</remarks>
-    /// <param name="prefix">The name prefix. An empty prefix matches all names.</param>
+    /// <param name="prefix">The name prefix. An empty prefix matches all resources.</param>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
         new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListInAsync, cancellationToken));
 
-    /// <summary>Lists the names that start with a prefix and have waiters, across all groups.</summary>
+    /// <summary>Lists the resources that have waiters and whose names start with a prefix, across all groups.</summary>
     /// <remarks>
-    /// The server applies the filter, so this method is faster than <see cref="ListAsync"/> when many names are held.
+    /// The server applies the filter, so this method is faster than <see cref="ListAsync"/> when many resources are
+    /// held.
     /// </remarks>
-    /// <param name="prefix">The name prefix. An empty prefix matches all names.</param>
+    /// <param name="prefix">The name prefix. An empty prefix matches all resources.</param>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>The descriptions, in ordinal order of their names.</returns>
     public virtual IAsyncEnumerable<HoldingDescription> ListWaitedForAsync(
         string prefix = "", CancellationToken cancellationToken = default) =>
         new CallerEnumerable<HoldingDescription>(ListInOrderAsync(prefix, ListWaitedForInAsync, cancellationToken));
 
-    /// <summary>
-    /// Revokes the grants of a name without the consent of their holders, so that waiters can proceed.
-    /// </summary>
+    /// <summary>Releases a resource without the consent of its holders, so that waiting requests can proceed.</summary>
     /// <remarks>
     /// The cluster does not wait for the holders to stop, so only fencing tokens protect against their remaining
     /// writes. The release is recorded in the audit list (see <see cref="ListForcedReleasesAsync"/>).
     /// </remarks>
-    /// <param name="name">The name to release.</param>
+    /// <param name="name">The name of the resource to release.</param>
     /// <param name="reason">The reason for the audit list, which can be at most 1 KiB long.</param>
     /// <param name="fencingToken">
-    /// The fencing token of the grant to revoke, or <see langword="null"/> to revoke all grants of the name.
+    /// The fencing token of the grant to revoke, or <see langword="null"/> to revoke all grants of the resource.
     /// </param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. The release might still be applied.
     /// </param>
     /// <returns>
-    /// <see langword="true"/> if a grant was revoked, or <see langword="false"/> if the name was not held.
+    /// <see langword="true"/> if a grant was revoked, or <see langword="false"/> if the resource was not held.
     /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> ForceReleaseAsync(
@@ -92,21 +95,21 @@ public abstract class CoordinatorHoldings
         return await InterveneAsync(name, new Command { ForceRelease = force }, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Requests that the holders of a name release it voluntarily.</summary>
+    /// <summary>Requests that the holders of a resource release it voluntarily.</summary>
     /// <remarks>
-    /// The request cancels <see cref="HoldingHandle.ReleaseRequested"/> on the holders' handles and appears in
-    /// descriptions. The holders can ignore it. The holder of a lease is not notified.
+    /// The request cancels <see cref="HoldingHandle.ReleaseRequested"/> on the holders' handles and appears in the
+    /// result of <see cref="DescribeAsync"/>. The holders can ignore it. The holder of a lease is not notified.
     /// </remarks>
-    /// <param name="name">The name to release.</param>
+    /// <param name="name">The name of the resource.</param>
     /// <param name="reason">The reason that the holders see, which can be at most 1 KiB long.</param>
     /// <param name="fencingToken">
-    /// The fencing token of one grant, or <see langword="null"/> to address all holders of the name.
+    /// The fencing token of one grant, or <see langword="null"/> to address all holders of the resource.
     /// </param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. The request might still be delivered.
     /// </param>
     /// <returns>
-    /// <see langword="true"/> if the request was recorded, or <see langword="false"/> if the name was not held.
+    /// <see langword="true"/> if the request was recorded, or <see langword="false"/> if the resource was not held.
     /// </returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     public virtual async Task<bool> RequestReleaseAsync(
@@ -118,8 +121,8 @@ public abstract class CoordinatorHoldings
     }
 
     /// <summary>
-    /// Lists the audit entries for forced releases of this kind of grant. The cluster retains a limited number of
-    /// entries.
+    /// Lists the audit entries that <see cref="ForceReleaseAsync"/> has recorded for resources of this kind. The
+    /// cluster retains a limited number of entries.
     /// </summary>
     /// <param name="cancellationToken">A token that cancels the enumeration.</param>
     /// <returns>The entries, ordered by group and then from oldest to newest.</returns>
@@ -148,7 +151,8 @@ public abstract class CoordinatorHoldings
             blocked, $"\"{blocked}\" was not acquired within {wait}. {description}".TrimEnd(), description);
     }
 
-    // The wait has already timed out. A failure to read the holders must not change that outcome.
+    // The holders are read only to explain a wait that has already timed out. An error here must not replace that
+    // timeout.
     private async Task<HoldingDescription?> WhyAsync(string name, TimeSpan giveUpAt, CancellationToken cancellationToken)
     {
         try
@@ -238,7 +242,8 @@ public abstract class CoordinatorHoldings
             }
             foreach (LockInfo info in page.Locks)
                 yield return HoldingDescription.Of(info);
-            // Even an empty page reports how far the server has searched.
+            // Continue after the last resource that the server examined. The server reports that position even if the
+            // page is empty.
             (find.AfterName, find.AfterKind) = (page.LastName, page.LastKind);
         }
         while (page.More);
@@ -266,8 +271,8 @@ public abstract class CoordinatorHoldings
         while (page.More && page.ForcedReleases.Count > 0);
     }
 
-    /// <summary>Executes a command that affects the holders of a name.</summary>
-    /// <returns><see langword="false"/> if the name has no holders or waiters.</returns>
+    /// <summary>Executes a command that affects the holders of a resource, such as a forced release.</summary>
+    /// <returns><see langword="false"/> if the resource has no holders or waiters.</returns>
     private protected async Task<bool> InterveneAsync(string name, Command command, CancellationToken cancellationToken)
     {
         CommandResult result = await Groups

@@ -2,28 +2,30 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>Represents an audit entry for a grant that was released by force.</summary>
+/// <summary>Represents an audit entry for a lock or other resource that was forcibly released.</summary>
 public sealed record ForcedReleaseEntry
 {
-    /// <summary>Gets the group that the name and this audit entry belong to.</summary>
+    /// <summary>Gets the number of the Raft group that stores the released resource and this audit entry.</summary>
     public int Group { get; init; }
 
     /// <summary>Gets the sequence number of the entry, which increases within each group.</summary>
     public long Number { get; init; }
 
-    /// <summary>Gets the kind of the released grant.</summary>
+    /// <summary>Gets the kind of the released resource.</summary>
     public HoldingKind Kind { get; init; }
 
-    /// <summary>Gets the name that was released.</summary>
+    /// <summary>Gets the name of the released resource.</summary>
     public string Name { get; init; } = "";
 
     /// <summary>
-    /// Gets the time of the release according to the leading server's clock, or <see langword="null"/> if the release
-    /// happened before the cluster recorded times.
+    /// Gets the time of the release, according to the leading server's clock. The value is <see langword="null"/> if
+    /// the release happened before the cluster began to record these times.
     /// </summary>
     public DateTimeOffset? At { get; init; }
 
-    /// <summary>Gets the log time that has elapsed since the release.</summary>
+    /// <summary>
+    /// Gets the time that has elapsed since the release, measured by the cluster's own clock (log time).
+    /// </summary>
     public TimeSpan Ago { get; init; }
 
     /// <summary>Gets the ID of the holder's session, or 0 for a lease.</summary>
@@ -35,7 +37,7 @@ public sealed record ForcedReleaseEntry
     /// <summary>Gets the fencing token of the released grant.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>Gets the holder's label, or the owner for a lease.</summary>
+    /// <summary>Gets the label that the holder specified. For a lease, this is the lease's owner.</summary>
     public string Label { get; init; } = "";
 
     /// <summary>Gets the identity of the caller that forced the release, as determined by the server.</summary>

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Describes the holders and waiters of a name. Durations are measured in the cluster's log time, which never runs
-/// ahead of real time.
+/// Describes the holders and waiters of a lock, semaphore, election or lease. Durations are measured by the cluster's
+/// own clock (log time), which never runs ahead of real time.
 /// </summary>
 public sealed record HoldingDescription
 {
@@ -18,7 +18,7 @@ public sealed record HoldingDescription
     public int Limit { get; init; }
 
     /// <summary>
-    /// Gets the remaining time for which the name cannot be granted because of its last holder's
+    /// Gets the remaining time for which the resource cannot be acquired because its last holder set
     /// <see cref="AcquireOptions.LockDelay"/> or <see cref="AcquireOptions.AtLeastFor"/>. The value is usually zero.
     /// </summary>
     public TimeSpan Delay { get; init; }
@@ -35,7 +35,9 @@ public sealed record HoldingDescription
     /// <summary>Gets the waiters, in queue order.</summary>
     public IReadOnlyList<WaiterDescription> Waiters { get; init; } = [];
 
-    /// <summary>Gets the number of waiters that are omitted from <see cref="Waiters"/>.</summary>
+    /// <summary>
+    /// Gets the number of waiters that are omitted from <see cref="Waiters"/> because the list is limited in size.
+    /// </summary>
     public int WaitersLeftOut { get; init; }
 
     /// <summary>Returns a one-line summary of the holders and waiters.</summary>
@@ -70,12 +72,12 @@ public sealed record HolderDescription
     /// <summary>Gets the token floor of the grant. See <see cref="HoldingHandle.Floor"/>.</summary>
     public long Floor { get; init; }
 
-    /// <summary>Gets the time that has elapsed since the grant.</summary>
+    /// <summary>Gets the time that has elapsed since the holder acquired the resource.</summary>
     public TimeSpan Held { get; init; }
 
     /// <summary>
-    /// Gets the time of the grant according to the leading server's clock, or <see langword="null"/> if the grant
-    /// happened before the cluster recorded times.
+    /// Gets the time at which the holder acquired the resource, according to the leading server's clock. The value is
+    /// <see langword="null"/> if the resource was acquired before the cluster began to record these times.
     /// </summary>
     public DateTimeOffset? Since { get; init; }
 
@@ -97,10 +99,10 @@ public sealed record HolderDescription
     /// <summary>Gets the number of times that the holder's session has entered the lock.</summary>
     public int Holds { get; init; }
 
-    /// <summary>Gets the holder's label, or the owner for a lease.</summary>
+    /// <summary>Gets the label that the holder specified. For a lease, this is the lease's owner.</summary>
     public string Label { get; init; } = "";
 
-    /// <summary>Gets the trace ID of the acquire, or an empty string if it had none.</summary>
+    /// <summary>Gets the trace ID of the acquire request, or an empty string if the request had none.</summary>
     public string TraceId { get; init; } = "";
 
     /// <summary>
@@ -108,10 +110,12 @@ public sealed record HolderDescription
     /// </summary>
     public string SessionMetadata { get; init; } = "";
 
-    /// <summary>Gets the value that the leader publishes, for an election.</summary>
+    /// <summary>
+    /// Gets the value that the holder publishes as the leader. This property applies only to elections.
+    /// </summary>
     public string Value { get; init; } = "";
 
-    /// <summary>Gets a value indicating whether the holder has received a request to release the grant.</summary>
+    /// <summary>Gets a value indicating whether the holder has been requested to release the resource.</summary>
     public bool IsReleaseRequested { get; init; }
 
     /// <summary>Gets the reason for the release request, or an empty string if no release was requested.</summary>
@@ -173,7 +177,7 @@ public sealed record WaiterDescription
     /// <summary>Gets the number of semaphore permits that are requested.</summary>
     public int Permits { get; init; }
 
-    /// <summary>Gets the number of names that the request acquires together.</summary>
+    /// <summary>Gets the number of locks that the request acquires together.</summary>
     public int Names { get; init; }
 
     /// <summary>Gets the label of the request.</summary>
@@ -185,7 +189,10 @@ public sealed record WaiterDescription
     /// <inheritdoc cref="HolderDescription.SessionMetadata"/>
     public string SessionMetadata { get; init; } = "";
 
-    /// <summary>Gets the value that the candidate will publish as the leader, for an election.</summary>
+    /// <summary>
+    /// Gets the value that the candidate will publish if it becomes the leader. This property applies only to
+    /// elections.
+    /// </summary>
     public string Value { get; init; } = "";
 
     internal static WaiterDescription Of(LockWaiter waiter) => new()

@@ -47,13 +47,16 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual string Name => Holding.Name;
 
     /// <summary>
-    /// Gets the fencing token, which is the log index of the grant. It increases with each exclusive grant of the name.
+    /// Gets the fencing token, which is the index of the log entry that granted the resource. It increases each time
+    /// the resource is granted exclusively.
     /// </summary>
     public virtual long FencingToken => Holding.Grant.Token;
 
-    /// <summary>Gets the lowest fencing token that was still held for the name when this grant was made.</summary>
+    /// <summary>
+    /// Gets the lowest fencing token among all holders of the resource at the time this handle was acquired.
+    /// </summary>
     /// <remarks>
-    /// For an exclusive grant, the floor equals <see cref="FencingToken"/>. A protected resource records the highest
+    /// For an exclusive lock, the floor equals <see cref="FencingToken"/>. A protected resource records the highest
     /// floor that it has seen and rejects tokens below it.
     /// </remarks>
     public virtual long Floor => Holding is null ? FencingToken : Holding.Grant.Floors[0];
@@ -61,13 +64,14 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <summary>Gets the ID of the session that holds the grant.</summary>
     public virtual long SessionId => Holding.Session.Id;
 
-    /// <summary>Gets a token that is canceled when the grant is lost.</summary>
+    /// <summary>Gets a token that is canceled when the lock, permit or leadership is lost.</summary>
     /// <remarks>
-    /// <para>A grant is lost when its session ends, when its deadline passes without a response from the cluster, when
-    /// its maximum hold time ends, when it is released by force, or when the leadership is handed over. A normal
+    /// <para>It is lost when its session ends, when the session's deadline passes without a response from the cluster,
+    /// when its maximum hold time ends, when it is released by force, or when the leadership is handed over. A normal
     /// release does not cancel the token.</para>
-    /// <para>Reading the property checks the clocks. If only the wall clock has passed the deadline, the property
-    /// blocks for up to 1 second until the cluster confirms the session.</para>
+    /// <para>Reading the property compares the current time with the session's deadline. If the wall clock has passed
+    /// the deadline but the monotonic clock has not, the property blocks for up to 1 second until the cluster confirms
+    /// the session.</para>
     /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 
@@ -108,8 +112,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     internal CancellationToken LostApart => _monitor is null ? LostToken : _monitor.LostApart;
 
     /// <summary>
-    /// Prevents the client's shutdown from releasing the grant. If it is still held then, it expires with the session's
-    /// time to live.
+    /// Prevents the client from releasing this lock when it shuts down. If the lock is still held at that point, it
+    /// expires with the session's time to live.
     /// </summary>
     internal void OutlastClient()
     {
@@ -118,7 +122,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Marks the grant as unused, so that a release frees it immediately regardless of its minimum hold time.
+    /// Marks the lock as never used, so that releasing it frees it immediately regardless of its minimum hold time.
     /// </summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
@@ -185,14 +189,15 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Queries the cluster for whether the grant is still held, regardless of the local clocks. It serves callers that
-    /// cannot detect a later holder from the fencing token alone.
+    /// Queries the cluster to check whether the lock is still held, instead of relying on the local deadline. This
+    /// check is for callers that cannot use the fencing token to detect a newer holder.
     /// </summary>
-    /// <returns>Whether the grant is held, or <see langword="null"/> if the cluster did not respond.</returns>
+    /// <returns>Whether the lock is held, or <see langword="null"/> if the cluster did not respond.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<bool?> IsHeldInLogAsync(CancellationToken cancellationToken)
     {
-        // A mock handle has no cluster, and a platform that a test has paused receives no responses.
+        // Skip the query for a mock handle, which has no cluster, and for a client that a test has paused or
+        // disconnected.
         if (Holding is null || Runtime.Platform is { HearsNothing: true })
             return null;
         using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LostToken);
@@ -216,7 +221,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     {
         ResourceKey key = Holding.Request.KeyOf(part);
         Query query = new() { GetLock = new GetLock { Kind = key.Kind, Name = key.Name, SessionId = SessionId } };
-        // Send a probe, so that the check also works when the client is at its limit of open requests.
+        // Mark the query as a probe, which exempts it from the client's limit on open requests.
         Completion completion = await Runtime.RunAsync(new QueryOperation(query) { IsProbe = true }, cancellationToken).ConfigureAwait(false);
         return ((Completion.Read)completion).Answer.Locks.SelectMany(described => described.Holders)
             .Any(holder => holder.SessionId == SessionId && holder.Token == FencingToken);

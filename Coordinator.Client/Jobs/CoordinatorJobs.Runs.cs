@@ -11,16 +11,16 @@ public partial class CoordinatorJobs
     internal string Instance => _groups.Options.ClientName;
 
     /// <summary>
-    /// Returns the group of a job, waiting for the group count if necessary. Jobs in the same group are observed
-    /// together.
+    /// Returns the Raft group that stores a job, waiting for the number of groups if it is not known yet. One stream
+    /// reports the changes to all jobs in a group.
     /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>
-    /// Registers this client as an instance that can run the job with the given schedule. The session then follows the
-    /// job, even if a newer schedule has replaced this one.
+    /// Registers this client as an instance that can run the job with the given schedule. The session is then
+    /// subscribed to changes of the job, even if a newer schedule has replaced the given one.
     /// </summary>
     /// <returns>The ID of the session.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
@@ -32,14 +32,17 @@ public partial class CoordinatorJobs
         return answer.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
-            // The request passed the client's validation, so a server that finds it invalid runs a version without
-            // jobs.
+            // The request passed the client's validation. If a server still reports it as invalid, that server runs an
+            // older version that does not support jobs.
             ErrorCode.InvalidRequest => throw Refusal.Of(ErrorCode.MemberNotUpgraded, ""),
             _ => throw Refusal.Of(answer.Result.Error, answer.Message, quota: answer.Result.Quota),
         };
     }
 
-    /// <summary>Registers a job's schedule without following the job, for a short-lived command.</summary>
+    /// <summary>
+    /// Registers a job's schedule without subscribing the session to changes of the job. This method is for a
+    /// short-lived process, such as a command-line tool.
+    /// </summary>
     /// <returns>The version of the schedule.</returns>
     /// <exception cref="CoordinatorException">
     /// The code is <see cref="ErrorCode.ScheduleReplaced"/> if a newer schedule is in effect.
@@ -63,16 +66,16 @@ public partial class CoordinatorJobs
     }
 
     /// <summary>
-    /// Streams the current state of all jobs that the session follows, and then each job that changes or is no longer
-    /// followed. The stream resumes after a lost connection and fails with <see cref="ErrorCode.SessionNotFound"/> when
-    /// the session ends.
+    /// Streams the current state of all jobs that the session has registered, and then each job that changes or is no
+    /// longer registered. The stream resumes after a lost connection and fails with
+    /// <see cref="ErrorCode.SessionNotFound"/> when the session ends.
     /// </summary>
     internal IAsyncEnumerable<StreamItem.Jobs> ObserveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
         new CallerEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));
 
     /// <summary>
-    /// Starts a run unless another instance has already started it. The call cannot be canceled, because the log might
-    /// already have granted the run, which would then be lost.
+    /// Starts a job run unless another instance has already started it. The call cannot be canceled, because the
+    /// cluster might already have assigned the run to this client, and the run would then never execute.
     /// </summary>
     /// <param name="scheduledFor">The due time in the schedule's time zone.</param>
     /// <param name="attempt">The one-based attempt number.</param>

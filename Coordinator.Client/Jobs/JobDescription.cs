@@ -42,8 +42,8 @@ public sealed record JobDescription
     public int InstanceCount { get; init; }
 
     /// <summary>
-    /// Gets the log time that has elapsed since the last successful run, or <see langword="null"/> if no run has
-    /// succeeded.
+    /// Gets the time that has elapsed since the last successful run, measured by the cluster's own clock, or
+    /// <see langword="null"/> if no run has succeeded.
     /// </summary>
     public TimeSpan? LastSuccessAgo { get; init; }
 
@@ -138,7 +138,7 @@ public sealed record PendingRunDescription
     /// <summary>Gets the attempt number that the run will have, starting at 1.</summary>
     public int Attempt { get; init; }
 
-    /// <summary>Gets the log time that remains until the run can start.</summary>
+    /// <summary>Gets the time that remains until the run can start, measured by the cluster's own clock.</summary>
     public TimeSpan Wait { get; init; }
 
     /// <inheritdoc cref="JobRunDescription.IsAskedFor"/>

@@ -7,8 +7,8 @@ namespace Coordinator.Client;
 
 /// <summary>Represents a run of a scheduled job, which holds the exclusive lock with the job's name.</summary>
 /// <remarks>
-/// You can pass the run to any API that accepts a handle, such as a fence. The scheduler releases the lock when the run
-/// ends.
+/// You can pass the run to any API that accepts a <see cref="HoldingHandle"/>, such as the APIs that protect database
+/// writes with a fencing token. The scheduler releases the lock when the run ends.
 /// </remarks>
 public class JobRun : HoldingHandle
 {

@@ -36,7 +36,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// caller calls <see cref="LeaseHandle.RenewAsync"/>.
     /// </param>
     /// <param name="lockDelay">
-    /// The time for which the name stays unavailable after the lease expires, at most one minute.
+    /// The time after the lease expires during which it cannot be acquired again, at most one minute.
     /// </param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. If the lease was already granted, the client releases it.
@@ -63,7 +63,7 @@ public class CoordinatorLeases : CoordinatorHoldings
     /// caller calls <see cref="LeaseHandle.RenewAsync"/>.
     /// </param>
     /// <param name="lockDelay">
-    /// The time for which the name stays unavailable after the lease expires, at most one minute.
+    /// The time after the lease expires during which it cannot be acquired again, at most one minute.
     /// </param>
     /// <param name="cancellationToken">
     /// A token that cancels the wait for the response. If the lease was already granted, the client releases it.
@@ -136,7 +136,8 @@ public class CoordinatorLeases : CoordinatorHoldings
                 .RunAsync(new AcquireLeaseOperation(acquire, renews), Scope.Of(name), cancellationToken).ConfigureAwait(false);
             if (completion is not Completion.Leased leased)
                 return null;
-            // The process might have been paused since the grant. Never return a lease that is already lost.
+            // The process might have been paused since the lease was granted. Never return a lease that is already
+            // lost.
             if (!((LossMonitor)leased.Lease.Monitor!).IsKnownLost())
                 return new LeaseHandle(Groups.Of(name), leased.Lease);
         }

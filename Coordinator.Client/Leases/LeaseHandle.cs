@@ -24,7 +24,8 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
         _runtime = runtime;
         _lease = lease;
         _monitor = (LossMonitor)lease.Monitor!;
-        // A lease that the client does not renew is allowed to outlive its handle.
+        // Release the lease when its handle is garbage-collected only if the client renews it automatically. Other
+        // leases are allowed to outlive their handle.
         _forgotten = lease.IsRenewed ? new ForgottenHandle(runtime.Loop, _monitor) : null;
         _release = new Lazy<Task>(BeginRelease);
     }
@@ -42,15 +43,16 @@ public class LeaseHandle : IAsyncDisposable, IDisposable
     public virtual string Name => _lease.Name;
 
     /// <summary>
-    /// Gets the fencing token, which increases with each grant of the name and is also the ID of the lease.
+    /// Gets the fencing token, which is also the ID of the lease. It increases each time a lease with this name is
+    /// granted.
     /// </summary>
     public virtual long FencingToken => _lease.Id;
 
     /// <summary>Gets a token that is canceled when the lease is lost.</summary>
     /// <remarks>
     /// The lease is lost when its time to live elapses without a renewal that this handle knows of, or when the cluster
-    /// rejects a renewal. A normal release does not cancel the token. Reading the property checks the clocks and can
-    /// block briefly, as described for <see cref="HoldingHandle.LostToken"/>.
+    /// rejects a renewal. A normal release does not cancel the token. Reading the property compares the current time
+    /// with the lease's deadline and can block briefly, as described for <see cref="HoldingHandle.LostToken"/>.
     /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 

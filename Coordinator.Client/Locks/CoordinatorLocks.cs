@@ -7,9 +7,8 @@ namespace Coordinator.Client;
 
 /// <summary>Provides exclusive locks, which are granted in first-come, first-served order across all clients.</summary>
 /// <remarks>
-/// Callers in the same client wait in a local queue for each name, and only the first of them waits in the cluster's
-/// queue. Exclusive locks share their names with <see cref="CoordinatorReaderWriterLocks"/> and are equivalent to write
-/// locks.
+/// Callers in the same client wait in a local queue for each lock, and only the first of them waits in the cluster's
+/// queue. An exclusive lock is the same as the write lock with that name in <see cref="CoordinatorReaderWriterLocks"/>.
 /// </remarks>
 public class CoordinatorLocks : CoordinatorHoldings
 {

@@ -8,10 +8,10 @@ namespace Coordinator.Client;
 /// <summary>Provides locks that can be held by many readers or by one writer.</summary>
 /// <remarks>
 /// <para>Locks are granted in first-come, first-served order across all clients, so readers never pass a waiting
-/// writer. The locks share their names with <see cref="CoordinatorLocks"/>.</para>
-/// <para>Readers in the same client share one grant. A further reader enters immediately unless a writer is waiting. A
-/// task that acquires the same read lock twice must set <see cref="AcquireOptions.IsReentrant"/>, or it can deadlock
-/// with itself. To get a separate position in the queue, use a separate session.</para>
+/// writer. A write lock is the same as the exclusive lock with that name in <see cref="CoordinatorLocks"/>.</para>
+/// <para>Readers in the same client share one grant. An additional reader enters immediately unless a writer is
+/// waiting. A task that acquires the same read lock twice must set <see cref="AcquireOptions.IsReentrant"/>, or it can
+/// deadlock with itself. To get a separate position in the queue, use a separate session.</para>
 /// </remarks>
 public class CoordinatorReaderWriterLocks : CoordinatorHoldings
 {
@@ -58,11 +58,11 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// <para>Plain readers can hold the lock at the same time. <see cref="ReaderWriterLockHandle.UpgradeAsync"/> is
     /// never rejected because of another reader's upgrade. It waits for the readers to leave, ahead of all other
     /// waiters.</para>
-    /// <para>A session can hold a lock only once, so the client holds this lock in a different session than its plain
-    /// read locks. A <see cref="CoordinatorSession"/> has no second session, so there the request waits for the
-    /// session's own readers of the name. With <see cref="AcquireOptions.RefusesDeadlock"/>, the client also uses its
-    /// main session, because cycles are detected per session. A wait for the client's own readers is then
-    /// rejected.</para>
+    /// <para>A session can hold a lock only once, so the client holds this lock in a second session, separate from its
+    /// plain read locks. There are two exceptions. A <see cref="CoordinatorSession"/> has no second session, so the
+    /// request waits until that session's own readers have released the lock. With
+    /// <see cref="AcquireOptions.RefusesDeadlock"/>, the client uses its main session, because deadlocks are detected
+    /// per session. A request that would wait for the client's own readers is then rejected.</para>
     /// </remarks>
     /// <exception cref="CoordinatorException">
     /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
@@ -97,7 +97,8 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
         string name, AcquireOptions options, TimeSpan wait, CancellationToken cancellationToken)
     {
         AcquireRequest request = options.ToRequest(HoldingKind.Lock, name) with { IsShared = true, IsUpgradeable = true };
-        // Deadlock detection works per session, so it would miss a cycle through a lock in the secondary session.
+        // Use the main session if deadlocks must be rejected. Deadlock detection works per session, so it would miss a
+        // cycle that involves a lock held in the client's second session.
         ClientGroups groups = options.RefusesDeadlock ?? Groups.Options.RefusesDeadlocks ? Groups : Groups.Beside;
         return await groups.TryAcquireAsync(request, wait, cancellationToken).ConfigureAwait(false) is { } holding
             ? new ReaderWriterLockHandle(groups.Of(name), holding)

@@ -96,7 +96,8 @@ public class ReaderWriterLockHandle : HoldingHandle
         return completion is Completion.Acquired;
     }
 
-    // The grant of a cached lock outlives this handle and might belong to another caller by now.
+    // The client can cache a lock after its handle is released and give it to another caller. A released handle must
+    // therefore not change the lock.
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)

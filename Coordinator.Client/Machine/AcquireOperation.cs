@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request for a grant. Invariant: once sent, it ends only when the log reports a result (granted, not acquired or
-/// canceled) or its session ends. It does not end merely because the caller stops waiting (rule 16).
+/// A request to acquire a lock, semaphore permits or a leadership. Invariant: once sent, the request ends only when the
+/// replicated log has recorded its result (granted, not acquired or canceled) or its session ends. It does not end
+/// merely because the caller stops waiting (safety rule 16).
 /// </summary>
 internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : CommandOperation
 {
@@ -18,11 +19,15 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public AcquireRequest Request { get; } = request;
 
-    /// <summary>The shared grant to upgrade. The operation runs in that grant's session.</summary>
+    /// <summary>
+    /// The read lock that this request upgrades, or <see langword="null"/> if the request is not an upgrade. An upgrade
+    /// runs in the session that holds the read lock.
+    /// </summary>
     public Holding? Upgrades { get; }
 
     /// <summary>
-    /// The maximum wait. Zero means a single try, and <see cref="Timeout.InfiniteTimeSpan"/> means no limit.
+    /// The maximum time to wait for the resource. Zero means a single attempt without waiting, and
+    /// <see cref="Timeout.InfiniteTimeSpan"/> means no limit.
     /// </summary>
     public TimeSpan Wait { get; } = wait;
 
@@ -30,7 +35,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
 
     public bool IsBounded => Wait != Timeout.InfiniteTimeSpan;
 
-    /// <summary>The time at which a bounded wait ends.</summary>
+    /// <summary>
+    /// The time at which the wait for the resource times out, or <see cref="TimeSpan.MaxValue"/> if it has no limit.
+    /// </summary>
     public TimeSpan WaitEnd { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
@@ -38,73 +45,105 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public TimeSpan CancelAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>The time at which a long wait is diagnosed, which happens once.</summary>
+    /// <summary>
+    /// The time at which the wait counts as long. The client then checks once for a possible deadlock and logs what it
+    /// finds.
+    /// </summary>
     public TimeSpan IsLongAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The local queues of the requested names. The list is empty for resources that a session can hold many times.
+    /// The client-side queues of the requested resources. The list is empty for a semaphore, which a session can hold
+    /// many times.
     /// </summary>
     public IReadOnlyList<LocalQueue> Queues { get; set; } = [];
 
     /// <summary>
-    /// The nodes of the acquire in the lists of <see cref="LocalQueues"/>, while it waits in the client.
+    /// The linked list nodes of this request in <see cref="LocalQueues"/>. The list is empty unless the request is
+    /// waiting in the client.
     /// </summary>
     public List<LinkedListNode<AcquireOperation>> Places { get; } = [];
 
     public bool IsInLocalQueue => Places.Count > 0;
 
-    /// <summary>The position of the acquire in the order of the client's queues.</summary>
+    /// <summary>The sequence number that determines this request's position in the client-side queues.</summary>
     public long Arrival { get; set; }
 
-    /// <summary>The time at which the acquire started to wait.</summary>
+    /// <summary>The time at which the request started to wait.</summary>
     public TimeSpan ArrivedAt { get; set; }
 
-    /// <summary>The time of the next yield of a request for several locks, or of the next probe.</summary>
+    /// <summary>
+    /// The time at which a request for several locks next lets other waiters pass it (yields). For a request that
+    /// cannot wait at the server, the time of its next attempt without waiting (see <see cref="IsProbe"/>).
+    /// </summary>
     public TimeSpan YieldAt { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>The time of the last yield.</summary>
+    /// <summary>The time at which this request last let other waiters pass it.</summary>
     public TimeSpan YieldedAt { get; set; } = TimeSpan.MinValue;
 
-    /// <summary>Whether the acquire has one of the client's slots for waiting at the server.</summary>
+    /// <summary>
+    /// Whether this request occupies a wait slot. The slots limit how many of the client's requests can wait at the
+    /// server.
+    /// </summary>
     public bool HasWaitSlot { get; set; }
 
-    /// <summary>Whether the acquire is sent without a wait because the client has no wait slot for it.</summary>
+    /// <summary>
+    /// Whether this request is sent as a single attempt without waiting, because the client already has the maximum
+    /// number of requests waiting at the server.
+    /// </summary>
     public bool IsProbe { get; set; }
 
-    /// <summary>The node of the acquire among those that need a wait slot, after a probe has failed.</summary>
+    /// <summary>
+    /// The node of this request in the list of requests that are waiting for a free slot to wait at the server. It is
+    /// set after an attempt without waiting has failed.
+    /// </summary>
     public LinkedListNode<AcquireOperation>? SlotPlace { get; set; }
 
     /// <summary>
-    /// Whether the acquire continues to wait in the client after its request to the server has ended.
+    /// Whether this request returns to the client-side queue and continues to wait there after its current attempt at
+    /// the server has ended.
     /// </summary>
     public bool ReturnsToQueue { get; set; }
 
-    /// <summary>Whether the acquire is a try, or a wait that expired in the client and ends with a try.</summary>
+    /// <summary>
+    /// Whether this request makes only one attempt without waiting. That is the case if its wait time is zero, or if
+    /// the wait time elapsed in the client-side queue and one final attempt remains.
+    /// </summary>
     public bool IsTrying { get; set; } = wait == TimeSpan.Zero;
 
-    /// <summary>The number of the first quorum check that started after this try.</summary>
+    /// <summary>
+    /// The sequence number of the first quorum check that starts after this request. A quorum check is a read that
+    /// verifies that the cluster is reachable.
+    /// </summary>
     public long QuorumCheck { get; set; }
 
-    /// <summary>The grant that the session held when this request was sent, which the request might reenter.</summary>
+    /// <summary>
+    /// The lock that the session already held when this request was sent. The request might reenter that lock.
+    /// </summary>
     public Holding? Joins { get; set; }
 
     public CancelOperation? Cancel { get; set; }
 
     /// <summary>
-    /// Whether the wait has left its session's <see cref="RequestWindow"/>. The cluster then knows it only while it is
-    /// queued or granted, and stores no other result.
+    /// Whether this waiting request has been removed from its session's <see cref="RequestWindow"/>. The cluster then
+    /// remembers the request only while it is queued or granted, and does not store any other result for it.
     /// </summary>
     public bool IsDetached => Slot is { IsClosed: true };
 
-    /// <summary>Whether the log's result for this request is known.</summary>
+    /// <summary>
+    /// Whether the client knows the final result that the replicated log has recorded for this request.
+    /// </summary>
     public bool IsResolved { get; set; }
 
     /// <summary>
-    /// A grant that arrived while a releasing cancel was in flight. The response to the cancel determines the outcome.
+    /// The response that granted this request, if it arrived while a cancel request that also releases the lock was in
+    /// flight. The response to the cancel request determines the outcome.
     /// </summary>
     public CommandResult? Unclaimed { get; set; }
 
-    /// <summary>A grant that is returned to the caller only after its remaining maximum hold time is known.</summary>
+    /// <summary>
+    /// A lock that was granted but is not returned to the caller until the client knows how much of its maximum hold
+    /// time remains.
+    /// </summary>
     public Holding? Unmeasured { get; set; }
 
     public override bool IsAnsweredSoon => IsTry;
@@ -120,20 +159,24 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
         }
     }
 
-    /// <summary>Finds a matching grant that this client holds on the single requested lock.</summary>
+    /// <summary>
+    /// Returns a grant of the requested lock that this client already holds and that satisfies
+    /// <paramref name="isWanted"/>. Returns <see langword="null"/> if there is none or if the request is for several
+    /// locks.
+    /// </summary>
     public Holding? FindHeld(Predicate<Holding> isWanted) => Queues is [var queue] ? queue.Holdings.Find(isWanted) : null;
 
     public override Command MakeCommand(TimeSpan now)
     {
         TimeSpan remaining = WaitEnd - now;
-        // If a bounded wait has already elapsed, the request is still sent as one try.
+        // If the wait time has already elapsed, the request is still sent as a single attempt without waiting.
         long waitMicroseconds = IsProbe ? 0 : !IsBounded ? -1 : IsTry || remaining <= TimeSpan.Zero ? 0 : Microseconds(remaining);
         AcquireLock acquire = Request.ToAcquireLock(waitMicroseconds, Upgrades is not null);
         acquire.UpgradedRequestId = Upgrades?.RequestId ?? 0;
         return new Command { AcquireLock = acquire };
     }
 
-    // Round up, so that a wait of less than a microsecond does not become a try.
+    // Round up, so that a wait of less than a microsecond does not become zero, which means no waiting.
     private static long Microseconds(TimeSpan time) =>
         (time.Ticks + TimeSpan.TicksPerMicrosecond - 1) / TimeSpan.TicksPerMicrosecond;
 }

@@ -2,17 +2,19 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Identifies a resource in the cluster. Each kind has its own name space.</summary>
+/// <summary>Identifies a resource in the cluster. Resources of different kinds can have the same name.</summary>
 internal readonly record struct ResourceKey(HoldingKind Kind, string Name);
 
 /// <summary>
-/// The parameters of an acquire, excluding the wait time. The code that creates a request must validate it.
+/// The parameters of an acquire request, excluding the wait time. The code that creates a request must validate it.
 /// </summary>
 internal sealed record AcquireRequest
 {
     public HoldingKind Kind { get; init; }
 
-    /// <summary>The names to acquire atomically. Only lock requests can have more than one name.</summary>
+    /// <summary>
+    /// The names of the resources to acquire atomically. Only a lock request can have more than one name.
+    /// </summary>
     public required IReadOnlyList<string> Names { get; init; }
 
     public bool IsShared { get; init; }
@@ -33,7 +35,7 @@ internal sealed record AcquireRequest
 
     public TimeSpan LockDelay { get; init; }
 
-    /// <summary>The minimum time after the grant in which no other session can acquire the lock.</summary>
+    /// <summary>The minimum time after the lock is granted during which no other session can acquire it.</summary>
     public TimeSpan AtLeast { get; init; }
 
     public string Label { get; init; } = "";
@@ -49,7 +51,8 @@ internal sealed record AcquireRequest
     public bool IsKept { get; init; }
 
     /// <summary>
-    /// Whether to reject a wait that only this client could end. If <see langword="null"/>, the client's options apply.
+    /// Whether to reject the request if waiting would deadlock, for example because this client already holds the lock.
+    /// If <see langword="null"/>, the client's options apply.
     /// </summary>
     public bool? RefusesDeadlock { get; init; }
 
@@ -67,33 +70,36 @@ internal sealed record AcquireRequest
     public StartRun? Run { get; init; }
 
     /// <summary>
-    /// Whether a session can hold several grants of the resource, so that callers need no local queue.
+    /// Whether the resource is a semaphore. A session can hold a semaphore several times, so callers do not need to
+    /// queue in the client.
     /// </summary>
     public bool IsCounted => Kind == HoldingKind.Semaphore;
 
     /// <summary>
-    /// Whether the grant has effects even if no caller receives it, so that the cluster must be notified that it was
-    /// not used.
+    /// Whether granting the request has lasting effects (a minimum hold time or a started job run) even if no caller
+    /// receives the lock. The client must then notify the cluster if the lock was never used.
     /// </summary>
     public bool LeavesTraces => AtLeast > TimeSpan.Zero || Run is not null;
 
     public ResourceKey KeyOf(int part) => new(Kind, Names[part]);
 
     /// <summary>
-    /// Whether the caller might already hold the lock, so that waiting for the client's holders could deadlock.
+    /// Whether the caller itself might already hold the lock. If so, making it wait for this client's current holders
+    /// could deadlock.
     /// </summary>
     public bool MayHoldAlready => IsReentrant || !IsConcurrent;
 
     /// <summary>
-    /// Returns whether the two requests share one grant of the session, whichever reaches the server first.
+    /// Returns whether this request and <paramref name="other"/> can hold the lock together through one grant to the
+    /// session, regardless of which reaches the server first.
     /// </summary>
     public bool CanShareWith(AcquireRequest other) =>
         this is { Names.Count: 1, IsUpgradeable: false } && other is { Names.Count: 1, IsUpgradeable: false }
         && IsShared == other.IsShared && (IsShared || (IsReentrant && other.IsReentrant));
 
     /// <summary>
-    /// Returns whether a cached grant for this request can satisfy <paramref name="other"/>. The labels must match,
-    /// because waiters see this request's label.
+    /// Returns whether a lock that was acquired by this request and then cached can be reused for
+    /// <paramref name="other"/>. The labels must match, because other clients continue to see this request's label.
     /// </summary>
     public bool CanServe(AcquireRequest other) => other.IsKept && other.Label == Label;
 

@@ -12,8 +12,8 @@ internal sealed class Backoff(int seed, TimeSpan max)
     private readonly Random _random = new(seed);
 
     /// <summary>
-    /// Returns the delay before a reconnect. The first pass over all endpoints has no delay, so that one failed server
-    /// costs no time.
+    /// Returns the delay before a reconnect. There is no delay until every endpoint has been tried once, so that the
+    /// client switches immediately if one server fails.
     /// </summary>
     public TimeSpan BeforeReconnect(int failures, int endpoints) => failures <= endpoints ? TimeSpan.Zero : Pause(failures - endpoints);
 

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The callers that wait for a response. Invariants: each caller is completed exactly once, and no more requests are
-/// open than the options allow. Acquires do not count, because <see cref="LocalQueues"/> limits them by making them
-/// wait.
+/// Tracks the callers that are waiting for a response. Invariants: each caller is completed exactly once, and the
+/// number of open requests does not exceed the configured limit. Acquire requests do not count toward that limit,
+/// because <see cref="LocalQueues"/> makes excess requests wait in the client instead.
 /// </summary>
 internal sealed class Callers(MachineOptions options, EffectList effects)
 {

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// An action that the machine requests from its loop. Effects are executed in order. A link number identifies a
-/// connection, and events from an earlier connection are ignored.
+/// An action that the client's state machine (<see cref="ClientMachine"/>) requests from the loop that drives it. The
+/// loop executes effects in order. Each connection is identified by a link number, so that events from an earlier
+/// connection can be ignored.
 /// </summary>
 internal abstract record ClientEffect
 {
@@ -12,7 +13,10 @@ internal abstract record ClientEffect
     {
     }
 
-    /// <summary>Opens a connection. The loop must respond by calling Connected or Disconnected.</summary>
+    /// <summary>
+    /// Opens a connection. The loop must report the result by calling <see cref="ClientMachine.Connected"/> or
+    /// <see cref="ClientMachine.Disconnected"/>.
+    /// </summary>
     public sealed record Connect(int Link, string Endpoint) : ClientEffect;
 
     public sealed record Disconnect(int Link) : ClientEffect;
@@ -22,7 +26,7 @@ internal abstract record ClientEffect
     /// </summary>
     public sealed record ConnectBeside(int Link, string Endpoint) : ClientEffect;
 
-    /// <summary>Replaces the current connection with the second connection.</summary>
+    /// <summary>Replaces the current connection with the connection that <see cref="ConnectBeside"/> opened.</summary>
     public sealed record Move(int Link) : ClientEffect;
 
     public sealed record Send(int Link, ClientFrame Frame) : ClientEffect;
@@ -32,17 +36,20 @@ internal abstract record ClientEffect
     public sealed record SessionExtended(Session Session, SessionLifetime Lifetime) : ClientEffect;
 
     /// <summary>
-    /// A session was lost. This effect precedes all of its consequences, so that holders are notified first.
+    /// Reports that a session was lost. This effect comes before all other effects of the loss, so that the
+    /// application's lock holders are notified first.
     /// </summary>
     public sealed record SessionLost(Session Session, string Reason) : ClientEffect;
 
-    /// <summary>A grant was lost although its session is still alive.</summary>
+    /// <summary>Reports that a lock or other grant was lost although its session is still alive.</summary>
     public sealed record HoldingLost(Holding Holding, string Reason) : ClientEffect;
 
-    /// <summary>The remaining maximum hold time of a grant was measured again.</summary>
+    /// <summary>
+    /// Reports the new deadline of a lock after the client has queried how much of its maximum hold time remains.
+    /// </summary>
     public sealed record HoldingExtended(Holding Holding, SessionLifetime Lifetime) : ClientEffect;
 
-    /// <summary>Another client has requested the release of a grant, which is still held.</summary>
+    /// <summary>Reports that another client has requested the release of a lock. The lock is still held.</summary>
     public sealed record ReleaseRequested(Holding Holding, string Reason) : ClientEffect;
 
     public sealed record LeaseExtended(Lease Lease, SessionLifetime Lifetime) : ClientEffect;
@@ -50,14 +57,16 @@ internal abstract record ClientEffect
     public sealed record LeaseLost(Lease Lease, string Reason) : ClientEffect;
 
     /// <summary>
-    /// Delivers the next item to a stream's consumer. The loop notifies the machine when the item has been consumed.
+    /// Delivers the next item of a stream, such as a watch, to its consumer. The loop notifies the state machine when
+    /// the item has been consumed.
     /// </summary>
     public sealed record Arrived(object Caller, StreamItem Item) : ClientEffect;
 
     public sealed record Completed(object Caller, Completion Completion) : ClientEffect;
 
     /// <summary>
-    /// A revocation has started or ended (rule 30). Another machine of the same client and group has to wait for it too.
+    /// Reports that the client has started or finished revoking an abandoned write (safety rule 30). If the client has
+    /// a second state machine for the same group, that machine must also delay its requests until the revocation ends.
     /// </summary>
     public sealed record RevocationChanged(RevokeOperation Revocation, bool IsOpen) : ClientEffect;
 

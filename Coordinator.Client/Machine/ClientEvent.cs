@@ -21,7 +21,8 @@ internal abstract record ClientEvent
     public sealed record NotConnected(string Endpoint, string Reason, bool IsRepeated) : ClientEvent;
 
     /// <summary>
-    /// The leader's server is unreachable from this client, which keeps its current connection and loses nothing.
+    /// The client could not connect directly to the leader's server. It continues to use its current connection, and no
+    /// session or lock is affected.
     /// </summary>
     public sealed record NotMoved(string Endpoint, string Reason) : ClientEvent;
 
@@ -39,17 +40,20 @@ internal abstract record ClientEvent
     public sealed record SessionDoubted(long SessionId, string Reason) : ClientEvent;
 
     /// <summary>
-    /// The client temporarily receives no forced releases or release requests for the session, and will subscribe
-    /// again.
+    /// The session's subscription to notifications failed. The client is not notified of forced releases or release
+    /// requests until it subscribes again.
     /// </summary>
     public sealed record SessionNotObserved(long SessionId, ErrorCode Code, string Reason) : ClientEvent;
 
     public sealed record HoldingLost(string Name, long Token, string Reason) : ClientEvent;
 
-    /// <summary>An acquire has been waiting a long time for a lock that this same client holds.</summary>
+    /// <summary>An acquire request has been waiting a long time for a lock that this same client holds.</summary>
     public sealed record OwnHoldingAwaited(string Name, long Token, string Label) : ClientEvent;
 
-    /// <summary>An acquire has been waiting a long time for a session that is itself waiting for this client.</summary>
+    /// <summary>
+    /// An acquire request has been waiting a long time for a session that is itself waiting for this client, which
+    /// indicates a possible deadlock.
+    /// </summary>
     public sealed record CycleFound(string Name, string Cycle) : ClientEvent;
 
     public sealed record ReleaseRequested(string Name, long Token, string Reason) : ClientEvent;

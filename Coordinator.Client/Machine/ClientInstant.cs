@@ -5,9 +5,10 @@ namespace Coordinator.Client.Machine;
 /// and the wall clock can be set.
 /// </summary>
 /// <remarks>
-/// Invariant: the elapsed time is the larger of the two differences, so neither a sleep nor a clock that is set back
-/// makes a session appear younger than it is (rule 13). Time that only the wall clock shows can also mean that the
-/// clock was set forward. See <see cref="SessionLifetime"/>.
+/// Invariant: the time between two instants is measured on both clocks, and the larger result is used. Therefore,
+/// neither a sleep nor a clock that is set back makes a session appear younger than it is (safety rule 13). If only the
+/// wall clock shows that time has passed, that clock might also have been set forward. See
+/// <see cref="SessionLifetime"/>.
 /// </remarks>
 /// <param name="Monotonic">The time since an arbitrary fixed origin.</param>
 /// <param name="Wall">The time since 1970-01-01 UTC.</param>

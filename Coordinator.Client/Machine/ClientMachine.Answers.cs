@@ -5,7 +5,7 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles frames from the server. Duplicate, late and unknown frames are ignored.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>Handles a frame that was received on link <paramref name="number"/>.</summary>
+    /// <summary>Handles a frame that was received on the connection identified by <paramref name="number"/>.</summary>
     public void Received(int number, ServerFrame frame, ClientInstant now)
     {
         Advance(now);
@@ -15,8 +15,9 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Records that link <paramref name="number"/> last received data <paramref name="silence"/> ago. A partial frame
-    /// on a slow link also shows that the server is alive. This method does not advance the machine's clock.
+    /// Records how long ago the connection identified by <paramref name="number"/> last received data. On a slow
+    /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
+    /// clock.
     /// </summary>
     public void Heard(int number, TimeSpan silence, ClientInstant now) => _link.HearPart(number, now.Monotonic - silence);
 
@@ -101,7 +102,8 @@ internal sealed partial class ClientMachine
             case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
                 _holdings.OnAnswer(command, answer, result);
                 break;
-            // Any other result is a rejection by the server, and the log has not seen the revocation.
+            // Any other error code means that the server rejected the revocation before it reached the log, so send it
+            // again.
             case RevokeOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
                 _open.Reissue(command);
                 break;
@@ -112,14 +114,16 @@ internal sealed partial class ClientMachine
                 _callers.Complete(command, new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
-            // Each server has instances validate a change before it contacts the group, which might have applied an
-            // earlier copy.
+            // A server asks the application instances to validate a settings change before it passes the change to the
+            // Raft group. A rejection of a resent write therefore does not show whether the group applied an earlier
+            // attempt.
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new Completion.OutcomeUnknown(
                     "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
                 _open.CloseInDoubt(command);
                 break;
-            // A server can reject a repeat without consulting the log, while an earlier copy is still in transit.
+            // A server can reject a resent write without consulting the log, while an earlier attempt is still in
+            // transit and could be applied.
             case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
                 _callers.Complete(command, new Completion.Answered(answer, session.Id));
                 _open.CloseInDoubt(command);
@@ -133,8 +137,9 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Handles a session that has ended in the log. A write that was sent only once was not executed and moves to the
-    /// next session. For a resent write, an earlier copy might have been executed.
+    /// Handles a response that reports that the command's session has ended in the cluster. A write that was sent only
+    /// once was certainly not executed, so it is sent again in the next session. For a write that was sent several
+    /// times, an earlier attempt might have been executed.
     /// </summary>
     private void OnSessionGone(CommandOperation command)
     {
@@ -197,7 +202,8 @@ internal sealed partial class ClientMachine
             OnTransientRefusal(query, answer.Error, answer.Message, answer.LeaderHint);
             return;
         }
-        // A response to a quorum check does not mean that other rejected requests would now succeed.
+        // A successful quorum check does not mean that the server would now accept the other requests that it rejected,
+        // so it does not count as a normal successful response.
         if (_quorum.IsQuestion(query))
         {
             _quorum.OnQuestionAnswered(_open.All.Any(operation => operation is StreamOperation));

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Restricts the machine to its group. Invariants: every frame that it sends is for its own group. It ignores the
-/// positions, sessions and responses of other groups, whose IDs and log indexes are unrelated.
+/// Restricts the state machine to one Raft group. Invariants: every frame that the machine sends is for its own group.
+/// The machine ignores the log positions, sessions and responses of other groups, because their IDs and log indexes are
+/// unrelated.
 /// </summary>
 internal sealed partial class ClientMachine
 {
@@ -27,7 +28,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Returns all operations in submission order. None of them has been sent before the first Welcome frame.
+    /// Returns all operations in submission order. It is called when the server's first Welcome frame arrives, so none
+    /// of the operations has been sent yet.
     /// </summary>
     private Operation[] NeverSent() =>
     [

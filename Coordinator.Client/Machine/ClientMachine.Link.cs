@@ -9,7 +9,7 @@ internal sealed partial class ClientMachine
     private bool IsLinkNeeded => _open.Count > 0 || _open.Unsent.Count > 0 || _leases.IsAny
         || _greetings.IsAny || _sessions.IsAnyAlive;
 
-    /// <summary>Reports that the WebSocket of link <paramref name="number"/> is open.</summary>
+    /// <summary>Reports that the WebSocket connection identified by <paramref name="number"/> is open.</summary>
     public void Connected(int number, ClientInstant now)
     {
         Advance(now);
@@ -25,7 +25,9 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>Reports that link <paramref name="number"/> could not be opened or has closed.</summary>
+    /// <summary>
+    /// Reports that the connection identified by <paramref name="number"/> could not be opened or has closed.
+    /// </summary>
     public void Disconnected(int number, string reason, ClientInstant now)
     {
         Advance(now);
@@ -62,14 +64,15 @@ internal sealed partial class ClientMachine
         _link.Begin(welcome.SiloId);
         _move.OnWelcome();
         _quorum.Begin();
-        // Send keep-alives first. A late keep-alive can lose a session, but a late request only takes longer.
+        // Send keep-alives first. A delayed keep-alive can cause the session to expire, whereas other requests only
+        // take longer if they are delayed.
         _keepAlives.SendAll();
         _open.SendAgain();
     }
 
     /// <summary>
-    /// Records a served request. A leader hint means that the server forwarded the request, which can start a move to
-    /// the leader.
+    /// Records that the server processed a request. If the response names another server as the leader, the request was
+    /// forwarded, and the client might start to connect directly to that leader.
     /// </summary>
     private void OnServed(string leaderHint)
     {
@@ -78,16 +81,18 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Whether the client must stay on its connection. After a move, a watch would be replayed, a long wait could lose
-    /// its queue position, and a request that is not idempotent would get a different response.
+    /// Whether an open operation prevents the client from switching its connection to the leader. After a switch, a
+    /// watch would have to be replayed, a long-waiting acquire request could lose its queue position, and a request
+    /// that is not idempotent would get a different response.
     /// </summary>
     private bool HasToStay => _open.All.Any(operation =>
         operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
         || (operation is AcquireOperation { FirstSent: { } sent } && _clock.Monotonic - sent.Monotonic > TimeSpan.FromSeconds(1)));
 
     /// <summary>
-    /// Switches to the new connection once no transaction is in flight on the old one. The cluster returns the results
-    /// of a transaction's operations only once, so a repeat on the new connection would not have them (rule 14).
+    /// Switches to the new connection to the leader once no transaction is in flight on the old connection. The cluster
+    /// returns the results of a transaction's steps only once, so a transaction that is resent on the new connection
+    /// would not get them (safety rule 14).
     /// </summary>
     private void ContinueMove()
     {
@@ -139,7 +144,9 @@ internal sealed partial class ClientMachine
         LeaveLink();
     }
 
-    /// <summary>Resets the state of the current link, so that its open requests are resent on the next link.</summary>
+    /// <summary>
+    /// Resets the state of the current connection, so that its open requests are resent on the next connection.
+    /// </summary>
     private void LeaveLink()
     {
         _keepAlives.OnLinkGone();

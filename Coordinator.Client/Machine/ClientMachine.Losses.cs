@@ -3,12 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Ends a session and everything in it, when its deadline passes (rule 13) or the cluster or the client ends it.
+/// Ends a session together with its locks and operations. A session ends when its deadline passes (safety rule 13), or
+/// when the cluster or the client closes it.
 /// </summary>
 internal sealed partial class ClientMachine
 {
     /// <summary>
-    /// Marks a session, grant or lease as lost after its deadline monitor detected the loss before the machine did.
+    /// Marks a session, lock or lease as lost. It is called when a deadline thread has detected the expired deadline
+    /// before the state machine did.
     /// </summary>
     public void HostLost(object subject, ClientInstant now)
     {
@@ -30,8 +32,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Releases a grant or lease whose handle was garbage-collected without being disposed. Any work that is still
-    /// running under it is notified first.
+    /// Releases a lock or lease whose handle was garbage-collected without being disposed. Its LostToken is canceled
+    /// first, in case work is still running under it.
     /// </summary>
     public void Forget(object subject, ClientInstant now)
     {
@@ -60,18 +62,20 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Gives up a session that has expired on the client's clock. The cluster could retain it and block waiters for
-    /// another full TTL, so the client also ends it in the cluster, after reconnecting if necessary.
+    /// Handles a session that has expired according to the client's clock. The cluster could retain the session and
+    /// block waiters for another full TTL. The client therefore also closes the session in the cluster, after
+    /// reconnecting if necessary.
     /// </summary>
     private void GiveUp(Session session, string reason)
     {
-        // A lock delay is meant for exactly this kind of loss, and it applies only if the session expires.
+        // If any lock has a lock delay, let the session expire instead of closing it. The delay exists for this kind of
+        // loss, and it applies only when a session expires.
         bool isToExpire = session.Holdings.Any(holding => holding.Request.LockDelay > TimeSpan.Zero);
         LoseAndEnd(session, reason, isToExpire);
     }
 
-    /// <summary>Loses a session locally and ends it in the cluster.</summary>
-    /// <param name="isToExpire">Whether to let the session expire in the cluster instead of ending it.</param>
+    /// <summary>Marks a session as lost in the client and closes it in the cluster.</summary>
+    /// <param name="isToExpire">Whether to let the session expire in the cluster instead of closing it.</param>
     private void LoseAndEnd(Session session, string reason, bool isToExpire)
     {
         long[] unreceived = FindUnreceived(session);
@@ -83,8 +87,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Returns the request IDs of acquires with a minimum hold time or a job run whose grants, if any, no caller
-    /// received.
+    /// Returns the IDs of the acquire requests that might have been granted although no caller received the lock. Only
+    /// requests with lasting effects (a minimum hold time or a job run) are included.
     /// </summary>
     private long[] FindUnreceived(Session session)
     {
@@ -104,8 +108,8 @@ internal sealed partial class ClientMachine
     private static bool IsUnreceived(Holding holding) => holding is { IsHandedOut: false, Request.LeavesTraces: true };
 
     /// <summary>
-    /// Ends a locally lost session in the cluster after its remaining operations complete. Ending it earlier would
-    /// discard their results.
+    /// Closes a session in the cluster if the client considers it lost and all of its operations have completed.
+    /// Closing the session earlier would discard the results of those operations.
     /// </summary>
     private void EndOnceAllIsSaid(Session session)
     {
@@ -117,13 +121,14 @@ internal sealed partial class ClientMachine
 
     /// <summary>Ends a session on the client side, regardless of its state in the cluster.</summary>
     /// <param name="isOverInLog">
-    /// Whether the session has ended in the log. If it has not, the result of a job run that finished earlier can still
-    /// be reported in it.
+    /// Whether the cluster has already ended the session. If it has not, the client can still use the session to report
+    /// the result of a job run that finished earlier.
     /// </param>
     private void Lose(Session session, string reason, bool isOverInLog = true)
     {
         bool wasAlive = session.IsAlive;
-        // A replaced session that has no grants left is no longer needed, so its end is not a loss.
+        // A session that was replaced by a newer one and holds no more locks is not needed, so its end is not logged as
+        // a loss.
         bool isWanted = IsStopping || !session.IsNeeded;
         _sessions.End(session);
         if (!wasAlive)
@@ -136,13 +141,15 @@ internal sealed partial class ClientMachine
                 continue;
             if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
-            // A session that is left to expire would keep the lock until then.
+            // Keep this delayed release open so that it is still sent. Otherwise, if the session is left to expire, the
+            // lock would stay held until the expiry.
             if (!isOverInLog && command is ReleaseOperation && _open.IsHeld(command))
             {
                 _callers.Complete(command, new Completion.Released());
                 continue;
             }
-            // The session may live on in the log, where a late copy could overwrite a write of the next session.
+            // Revoke the write. The session might still exist in the cluster, where a delayed copy of this write could
+            // overwrite a write of the next session.
             if (!isOverInLog && command is WriteOperation { Sends: > 0 })
                 _open.Revoke(session, command.Slot!.RequestId);
             EndWithSession(command);

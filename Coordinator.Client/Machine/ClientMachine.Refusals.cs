@@ -5,12 +5,14 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
 internal sealed partial class ClientMachine
 {
-    // This many waits can fill a connection, because older servers accept only 1,024 open requests, including waits.
+    // The number of waiting acquire requests at which a connection might be full. Older servers accept only 1,024 open
+    // requests per connection, including waiting ones.
     private const int CrowdingWaitsMin = 900;
 
     private void OnTransientRefusal(Operation operation, ErrorCode code, string message, string leaderHint)
     {
-        // No caller is waiting for this acquire. It is resent only if its cancel finds no record of it.
+        // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
+        // request finds no record of it in the cluster.
         if (operation is AcquireOperation { Caller: null })
             operation.RetryAt = TimeSpan.MaxValue;
         else
@@ -30,9 +32,10 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Frees a request slot on an overloaded server. If waits fill the connection, the rejected request might be the
-    /// release that they are waiting for. The newest wait is therefore abandoned on the connection. It stays queued in
-    /// the log and is resent shortly afterward.
+    /// Frees one of the connection's request slots on an overloaded server. If waiting acquire requests fill the
+    /// connection, the server might be rejecting the very release that they are waiting for. The client therefore
+    /// abandons the newest waiting request on this connection. That request keeps its position in the lock's queue and
+    /// is resent shortly afterward.
     /// </summary>
     private void LetWaitGiveWay()
     {
@@ -42,18 +45,21 @@ internal sealed partial class ClientMachine
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
         _open.Abandon(last);
         _open.OffWire(last);
-        // An acquire without a caller is resent only if its cancel finds no record of it.
+        // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
+        // record of it in the cluster.
         last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.BackoffMax;
         _open.Arm(last);
     }
 
     /// <summary>
-    /// The log has not executed the command, because it stores too many results of the session. The repeat confirms all
-    /// responses that have arrived since, which makes room.
+    /// Handles a command that was rejected because the cluster already stores the maximum number of results for the
+    /// session. The retry acknowledges all responses that the client has received since, which lets the cluster discard
+    /// their results.
     /// </summary>
     private void OnFullTable(CommandOperation command)
     {
-        // The window may have passed a detached wait, and a command cannot confirm its own response.
+        // Never acknowledge this command's own request ID, because its response is still outstanding. The session's
+        // request window might already have advanced past that ID if the command is a long-waiting acquire request.
         long answeredBelow = Math.Min(command.Session!.Window.AnsweredBelow, command.Slot!.RequestId);
         if (command.Frame!.Command.AnsweredBelow < answeredBelow)
         {
@@ -62,9 +68,10 @@ internal sealed partial class ClientMachine
             command.Frame.Command.AnsweredBelow = answeredBelow;
             return;
         }
-        // The stored results are all newer than the oldest open request. The log cannot accept that request, however
-        // late it arrives, until it sees a higher ID. The request is therefore reissued under a new ID, or dropped if
-        // it is a wait that is being canceled.
+        // No more results can be acknowledged, because all stored results are newer than the oldest open request. The
+        // cluster cannot accept that request, however late it arrives, until the client acknowledges a higher ID. The
+        // oldest request is therefore reissued under a new ID, or dropped if it is an acquire request that is being
+        // canceled.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
             _holdings.OnCancelAnswer(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
@@ -118,7 +125,8 @@ internal sealed partial class ClientMachine
             _open.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)
             _open.Close(operation);
-        // An earlier copy might have been accepted and be waiting in the log.
+        // An earlier attempt of this acquire request might have been accepted and still be queued in the cluster, so
+        // cancel it.
         else if (acquire.Sends > 1 || acquire.Cancel is not null)
             _holdings.Withdraw(acquire);
         else
@@ -127,8 +135,8 @@ internal sealed partial class ClientMachine
 
     /// <summary>
     /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
-    /// the limit and does not identify the frame. Resending it would also close the next connection and eventually lose
-    /// the session.
+    /// the limit, and closes the connection without identifying the oversized frame. Resending that frame would close
+    /// every new connection too, until the session expires.
     /// </summary>
     private void RefuseTooLarge(Failure failure)
     {

@@ -5,7 +5,10 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles the submission, cancellation and timeout of calls.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>Starts <paramref name="operation"/>. Its completion identifies <paramref name="caller"/>.</summary>
+    /// <summary>
+    /// Starts <paramref name="operation"/>. When the operation completes, the resulting effect contains
+    /// <paramref name="caller"/>, so that the loop can find the waiting call.
+    /// </summary>
     public void Submit(Operation operation, object caller, ClientInstant now)
     {
         Advance(now);
@@ -35,7 +38,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Fails an unsent operation that the cluster would reject. Streams and releases continue to retry.
+    /// Fails an operation that has not been sent yet, because the cluster would reject it. Streams and releases are not
+    /// failed and continue to retry.
     /// </summary>
     public void Refuse(Operation operation, ErrorCode code, string message, ClientInstant now)
     {
@@ -49,13 +53,14 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Ends a caller's wait as if it had timed out. A request that was sent is withdrawn, but a release continues.
+    /// Ends a caller's wait as if it had timed out. A request that was already sent is withdrawn, except for a release,
+    /// which continues in the background.
     /// </summary>
     public void GiveUp(Operation operation, string reason, ClientInstant now)
     {
         Advance(now);
-        // The caller might now be waiting for another release of the same grant, issued by the client or for another
-        // name.
+        // The caller might have been transferred to another release operation for the same handle. That operation was
+        // either started by the client itself or releases another of the handle's locks.
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
@@ -113,8 +118,8 @@ internal sealed partial class ClientMachine
             GiveUp(operation, $"{WhyGivenUp(operation)} {_link.Trouble}".TrimEnd());
         if (_open.Contains(operation) && _open.LookAt(operation))
         {
-            // The server responds to other requests, but it might have lost the quorum while another server still has
-            // it.
+            // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
+            // reconnect and try another server.
             DropLink($"The server did not respond to a request within {_options.RequestTimeout}.");
             _open.Arm(operation);
         }
@@ -150,12 +155,13 @@ internal sealed partial class ClientMachine
             case AcquireOperation acquire:
                 _holdings.Withdraw(acquire);
                 break;
-            // A release is retried until it is confirmed, so that the name does not stay locked until the session ends.
+            // A release is retried until it is confirmed, so that the lock does not stay held until the session ends.
             case ReleaseOperation:
             case ReleaseLeaseOperation:
-            // The handle already counts as shared.
+            // A downgrade also continues, because the handle is already treated as a read lock.
             case HoldingOperation { IsDowngrade: true }:
-            // If the lease was granted, it is released as soon as the response arrives.
+            // A lease request that was sent stays open. If the lease was granted, the client releases it as soon as the
+            // response arrives.
             case AcquireLeaseOperation { Sends: > 0 }:
                 _open.Arm(operation);
                 break;

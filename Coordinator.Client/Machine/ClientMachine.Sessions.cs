@@ -17,7 +17,8 @@ internal sealed partial class ClientMachine
 
     private void SendCreate(Session session)
     {
-        // A session created by the first attempt would have used half of its lifetime by now, so start a new one.
+        // If the first attempt did create the session, half of that session's lifetime has already passed. Request a
+        // new session instead of retrying.
         if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
             session = _sessions.Begin(_open.NewId());
         session.FirstSent ??= _clock.Now;
@@ -112,13 +113,18 @@ internal sealed partial class ClientMachine
         }
     }
 
-    /// <summary>Selects the session of an operation, which can be a draining one.</summary>
+    /// <summary>
+    /// Selects the session in which an operation runs. This can be an older session that has been replaced but still
+    /// holds locks or keys.
+    /// </summary>
     private Session SessionOf(CommandOperation operation, Session current) => operation switch
     {
-        // Only the session that holds a lock can reenter it. Any other session would wait for this client's own grant.
+        // Use the session that already holds the lock, because only that session can reenter it. In any other session,
+        // the request would wait for this client's own lock.
         AcquireOperation acquire when acquire.FindHeld(holding => holding.Session == current) is null =>
             acquire.FindHeld(holding => holding.Session.IsAlive)?.Session ?? current,
-        // Bind all keys to one session, because every session that has keys lives as long as the client.
+        // Bind all keys to the same session. A session with bound keys must stay open for as long as the client runs,
+        // so there should be only one.
         WriteOperation { BindsKeys: true } =>
             _sessions.Find(session => session is { IsAlive: true, HasKeys: true }) ?? current,
         _ => current,

@@ -1,18 +1,22 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles shutdown. Holders are notified first, and the client then tries to notify the cluster for a bounded time.
+/// Handles the shutdown of the client. The application's lock holders are notified first, and the client then tries for
+/// a limited time to close its sessions in the cluster.
 /// </summary>
 internal sealed partial class ClientMachine
 {
     private TimeSpan _stopBy = TimeSpan.MaxValue;
     private bool _stopped;
 
-    /// <summary>Whether a shutdown has started. The machine might still be notifying the cluster.</summary>
+    /// <summary>
+    /// Whether a shutdown has started. The client might still be closing its sessions in the cluster.
+    /// </summary>
     public bool IsStopping => _stopBy != TimeSpan.MaxValue;
 
     /// <summary>
-    /// Ends all sessions and then stops. The machine also stops if the cluster does not confirm in time.
+    /// Closes all sessions and then stops the state machine. The machine also stops if the cluster does not confirm in
+    /// time.
     /// </summary>
     public void Shutdown(ClientInstant now)
     {
@@ -32,8 +36,8 @@ internal sealed partial class ClientMachine
         foreach (Operation operation in _open.InOrder())
         {
             _callers.Complete(operation, new Completion.Stopped());
-            // Keep the operations that ending a session does not replace, such as releasing a lease or reporting a
-            // job's result.
+            // Keep the operations that are still needed even though the session is being closed, such as releasing a
+            // lease or reporting a job's result.
             if (operation is not (EndSessionOperation or RevokeOperation or ReleaseOperation or ReleaseLeaseOperation or AcquireLeaseOperation { Sends: > 0 }))
                 _open.Close(operation);
         }
@@ -51,14 +55,16 @@ internal sealed partial class ClientMachine
     private void StopSession(Session session)
     {
         const string Reason = "The client was disposed.";
-        // Work might still be running under such a grant. Let the session expire, as if the process had crashed.
+        // Work might still be running under a lock that is marked IsLeftToExpire. Let the session expire instead of
+        // closing it, as if the process had crashed.
         bool isToExpire = session.Holdings.Any(holding => holding.IsLeftToExpire);
         if (isToExpire)
         {
             foreach (Holding other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _holdings.Lose(other, Reason, isOverInLog: false);
         }
-        // Notify the holders before the cluster, so that no other client gets a lock that they still believe they hold.
+        // Notify the application's lock holders before closing the session in the cluster, so that no other client gets
+        // a lock that they still believe they hold.
         LoseAndEnd(session, Reason, isToExpire);
     }
 

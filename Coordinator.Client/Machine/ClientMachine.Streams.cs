@@ -2,16 +2,20 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Handles stream pages and the end of streams.</summary>
+/// <summary>
+/// Handles the batches of events that arrive for watches and other streams, and the end of those streams.
+/// </summary>
 internal sealed partial class ClientMachine
 {
     /// <summary>
-    /// The maximum number of attempts to resume a stream. They take longer than a server needs to detect a lost
-    /// connection.
+    /// The maximum number of attempts to resume a stream that is rejected by a quota. Together, the attempts take
+    /// longer than a server needs to detect the lost connection that still counts against the quota.
     /// </summary>
     private const int ResumesMax = 20;
 
-    /// <summary>Reports that the consumer has finished processing delivered items.</summary>
+    /// <summary>
+    /// Reports that the consumer of a stream has finished processing items that were delivered to it.
+    /// </summary>
     public void Taken(StreamOperation stream, int items, long bytes, ClientInstant now)
     {
         Advance(now);
@@ -45,8 +49,8 @@ internal sealed partial class ClientMachine
     private void OnStreamEnded(StreamOperation stream, WatchPage page)
     {
         _open.OffWire(stream);
-        // A resumed watch can still count against the quota on its old connection, which a server detects as lost
-        // within 15 s.
+        // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
+        // until the server detects within 15 s that the connection is lost.
         bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < ResumesMax;
         if (ErrorRules.IsTransient(page.Error) || isCountedTwice)
         {
@@ -54,7 +58,8 @@ internal sealed partial class ClientMachine
             return;
         }
         _link.OnGoodAnswer();
-        // The end of a session is detected by its keep-alives.
+        // Subscribe to the session's notifications again later, unless the session has ended. The keep-alives detect
+        // and handle an ended session.
         if (stream is SessionStream { Session: { } session } && page.Error != ErrorCode.SessionNotFound)
         {
             _holdings.ObserveLater(session, page.Error, page.Message);

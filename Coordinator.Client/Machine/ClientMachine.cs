@@ -10,8 +10,8 @@ namespace Coordinator.Client.Machine;
 /// <para>The machine receives timestamped inputs and returns effects through <see cref="TakeEffects"/>. It has no
 /// clock, task, thread or randomness of its own, and it is not thread-safe. Each stateful component is a separate type,
 /// and this class coordinates them.</para>
-/// <para>Invariants: after every input, no session that is past its deadline is alive. Each caller is completed exactly
-/// once.</para>
+/// <para>Invariants: after every input, every session whose deadline has passed is marked as lost. Each caller is
+/// completed exactly once.</para>
 /// </remarks>
 internal sealed partial class ClientMachine
 {
@@ -60,7 +60,10 @@ internal sealed partial class ClientMachine
         Work();
     }
 
-    /// <summary>Makes later requests wait for a revocation of another machine of the same client, or ends that wait.</summary>
+    /// <summary>
+    /// Handles the start or end of a revocation of an abandoned write in another state machine of the same client. This
+    /// machine delays its later requests while the revocation is in progress.
+    /// </summary>
     public void OnForeignRevocation(ClientEffect.RevocationChanged change, ClientInstant now)
     {
         Advance(now);
@@ -96,7 +99,9 @@ internal sealed partial class ClientMachine
             OnDue(due);
     }
 
-    /// <summary>Sends everything that can be sent now.</summary>
+    /// <summary>
+    /// Connects if necessary and sends all keep-alives, renewals and requests that are ready to be sent.
+    /// </summary>
     private void Work()
     {
         if (_stopped)

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Describes or changes a group's peers outside any session. The request is resent unchanged after a lost connection,
-/// because every change is safe to retry.
+/// An operation that describes or changes the peers of a Raft group. It needs no session. After a lost connection, the
+/// request is resent unchanged, because every such change is safe to retry.
 /// </summary>
 internal sealed class ClusterOperation(ClusterRequest request) : Operation
 {

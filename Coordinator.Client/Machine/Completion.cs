@@ -23,13 +23,15 @@ internal abstract record Completion
 
     public sealed record Leased(Lease Lease) : Completion;
 
-    /// <summary>The acquire definitely failed. Nothing is held, and no late grant will follow.</summary>
+    /// <summary>
+    /// The acquire request definitely failed. The resource is not held and will not be granted later.
+    /// </summary>
     public sealed record NotAcquired : Completion;
 
-    /// <summary>The grant was released, was no longer held, or will be released by the end of its session.</summary>
+    /// <summary>The lock was released, was no longer held, or will be released when its session ends.</summary>
     public sealed record Released : Completion;
 
-    /// <summary>The log's response to a write, which can be a rejection.</summary>
+    /// <summary>The cluster's response to a write, which can be a rejection.</summary>
     /// <param name="SessionId">The session in which the write was made.</param>
     public sealed record Answered(CommandAnswer Answer, long SessionId = 0) : Completion;
 

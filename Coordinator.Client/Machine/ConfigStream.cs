@@ -8,11 +8,11 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed class ConfigStream(WatchConfig watch, bool reportProgress = false) : StreamOperation
 {
-    // The first undelivered revision, or 0 if the cluster has not yet reported where a watch from the current revision
-    // starts.
+    // The first revision that has not been delivered yet. For a watch that starts at the current revision, it is 0
+    // until the cluster reports that revision.
     private long _next = watch.FromRevision;
 
-    // The events of a revision that continues on the next page.
+    // The events received so far for a revision whose remaining events arrive in the next batch.
     private readonly List<ConfigEvent> _half = [];
 
     private long HalfRevision => _half.Count == 0 ? 0 : _half[0].Entry.ModifyRevision;

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Determines whether a long-waiting acquire is part of a wait cycle through its own client. The search queries the
-/// cluster one step at a time. It starts with the sessions that wait for this client's grants and continues with the
-/// sessions that wait for those. Invariant: the number of reads is bounded.
+/// Determines whether a long-waiting acquire request is part of a deadlock that involves its own client. The search
+/// sends one query at a time to the cluster. It starts with the sessions that wait for this client's locks and
+/// continues with the sessions that wait for those sessions. Invariant: the number of queries is bounded.
 /// </summary>
 internal sealed class CycleSearch(AcquireOperation acquire)
 {
@@ -13,7 +13,8 @@ internal sealed class CycleSearch(AcquireOperation acquire)
 
     private readonly long _self = acquire.Session!.Id;
 
-    // The sessions that block the acquire as holders or earlier waiters, each with the name of the resource.
+    // The sessions that block the acquire request because they hold the resource or are ahead in its queue. Each
+    // session ID maps to the name of that resource.
     private readonly Dictionary<long, string> _ahead = [];
     private readonly Dictionary<long, Step> _reached = [];
     private readonly Queue<(Query Query, Step? Step)> _toRead = new();
@@ -94,9 +95,9 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         }
     }
 
-    /// <summary>One edge in the chain of waiting sessions.</summary>
+    /// <summary>One link in a chain of sessions that wait for each other.</summary>
     /// <param name="Behind">
-    /// The step of the session that this one waits for, or <see langword="null"/> if it waits for this client.
+    /// The link for the session that this session waits for, or <see langword="null"/> if it waits for this client.
     /// </param>
     private sealed record Step(long Session, string Name, Step? Behind)
     {

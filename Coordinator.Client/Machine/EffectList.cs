@@ -1,6 +1,8 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>The effects that the loop has not executed yet, in order.</summary>
+/// <summary>
+/// The effects that the state machine has produced and the client loop has not executed yet, in order.
+/// </summary>
 internal sealed class EffectList
 {
     private List<ClientEffect> _effects = [];

@@ -9,7 +9,8 @@ internal static class ErrorRules
 {
     /// <summary>
     /// Returns whether the service is temporarily unable to process the request or to report its outcome. The client
-    /// resends the same bytes, which is safe under rule 14.
+    /// resends the request unchanged, which is safe because the cluster executes a repeated request only once (safety
+    /// rule 14).
     /// </summary>
     public static bool IsTransient(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum
         or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.StorageUnavailable or ErrorCode.OutcomeUnknown
@@ -29,7 +30,8 @@ internal static class ErrorRules
         or ErrorCode.StorageUnavailable or ErrorCode.Quarantined or ErrorCode.ReplicaBehind;
 
     /// <summary>
-    /// Returns whether the result of a release means that the grant is no longer held, which counts as success.
+    /// Returns whether the response to a release request means that the lock or lease is no longer held. The release
+    /// then counts as successful.
     /// </summary>
     public static bool MeansNotHeld(ErrorCode code) =>
         code is ErrorCode.Ok or ErrorCode.LockNotHeld or ErrorCode.LockNotFound or ErrorCode.SessionNotFound

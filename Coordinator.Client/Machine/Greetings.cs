@@ -1,11 +1,14 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// An operation that completes when the number of groups is known. It sends nothing except the connection's greeting.
+/// An operation that completes when a server has reported the number of groups. It sends no request of its own and only
+/// causes the client to connect.
 /// </summary>
 internal sealed class GreetOperation : Operation;
 
-/// <summary>The callers that are waiting only for the first Welcome frame, in order.</summary>
+/// <summary>
+/// Tracks the callers that are waiting for the number of groups, which the server reports in its first Welcome frame.
+/// </summary>
 internal sealed class Greetings(KnownCluster cluster, Callers callers, OpenOperations open)
 {
     private readonly List<GreetOperation> _greets = [];

@@ -3,17 +3,17 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Tracks the deadlines of grants that end before their session. The cluster measures a maximum hold from the grant in
-/// log time. The client measures it from a moment that is no later than the grant, so that its own deadline comes first
-/// (rule 13).
+/// Tracks the deadlines of locks that have a maximum hold time. The cluster measures that time from the moment it
+/// grants the lock. The client measures it from the same or an earlier moment, so that the client's deadline always
+/// passes first (safety rule 13).
 /// </summary>
 internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
 {
-    // If a grant arrives within 1/PromptGrantParts of the maximum hold, the hold is measured from the time the request
-    // was sent.
+    // If a lock is granted within 1/PromptGrantParts of its maximum hold time, the client counts the hold time from the
+    // moment it sent the request.
     private const int PromptGrantParts = 10;
 
-    // Grants that have their own maximum hold, or that reentered a grant with one.
+    // The timers of the locks that have a maximum hold time, either their own or that of the lock that they reentered.
     private readonly TimerHeap<Holding> _timers = new();
 
     public TimeSpan NextDue => _timers.NextDue;
@@ -23,23 +23,26 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     public void Remove(Holding holding) => _timers.Remove(holding);
 
     /// <summary>
-    /// Returns whether measuring from the time the request was sent would lose too much of the maximum hold.
+    /// Returns whether the lock was granted so long after the request was sent that counting from the send time would
+    /// waste too much of the maximum hold time.
     /// </summary>
     public bool IsLate(ClientInstant sent, TimeSpan maxHold) =>
         maxHold > TimeSpan.Zero && clock.Now.Since(sent) > maxHold / PromptGrantParts;
 
     /// <summary>
-    /// Whether at least half of the hold remains if it counts from the sending. A measurement takes two more round
-    /// trips. It either ends within that half, or would leave the caller less than that half.
+    /// Returns whether at least half of the maximum hold time remains when it is counted from the moment the request
+    /// was sent. Querying the exact remaining time takes two more round trips. That query either completes within the
+    /// remaining half, or would leave the caller with less than half anyway.
     /// </summary>
     public bool IsHalfLeft(ClientInstant sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
 
     /// <summary>
-    /// Applies a measurement. A deadline that the caller already has is certain too, so it never moves back.
+    /// Updates a lock's deadline with the remaining hold time that the cluster reported. A deadline that the caller
+    /// already knows is also guaranteed, so it is never moved to an earlier time.
     /// </summary>
     public void SetMeasured(Holding holding, ClientInstant from, TimeSpan remaining)
     {
-        // After a jump of the wall clock, only the measurement is reliable.
+        // After a wall clock jump, the previous deadline is unreliable, so use only the time that the cluster reported.
         SessionLifetime? known = holding is { Unmeasured: null, Lifetime: { } lifetime } && lifetime.JumpSeenAt == TimeSpan.MinValue ? lifetime : null;
         Set(holding, from, remaining);
         if (known?.Remaining(clock.Now) > holding.Lifetime!.Remaining(clock.Now))
@@ -54,8 +57,8 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         Set(holding, holding.Lifetime?.RenewedAt(from, validity) ?? options.LifetimeFrom(from, validity));
     }
 
-    /// <summary>Sets the lifetime of a grant and arms its timer.</summary>
-    /// <param name="lifetime">The lifetime, or <see langword="null"/> if the grant has no maximum hold.</param>
+    /// <summary>Sets the lifetime of a lock and starts the timer for its deadline.</summary>
+    /// <param name="lifetime">The lifetime, or <see langword="null"/> if the lock has no maximum hold time.</param>
     public void Set(Holding holding, SessionLifetime? lifetime)
     {
         if (lifetime is null)
@@ -64,7 +67,9 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         SetTimer(holding);
     }
 
-    /// <summary>Replaces the deadline of a shared grant with the deadline of its granted upgrade.</summary>
+    /// <summary>
+    /// Replaces the deadline of a read lock with a new deadline after the lock has been upgraded to a write lock.
+    /// </summary>
     public void Replace(Holding holding, ClientInstant sent)
     {
         holding.GiveBackAt = TimeSpan.MaxValue;
@@ -77,8 +82,8 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     }
 
     /// <summary>
-    /// Schedules the client to release the grant after <paramref name="maxHold"/>, even if the cluster would allow a
-    /// longer hold.
+    /// Schedules the client to release the lock after <paramref name="maxHold"/>, even if the cluster would allow it to
+    /// be held longer.
     /// </summary>
     public void GiveBackAfter(Holding holding, TimeSpan maxHold)
     {
@@ -99,8 +104,9 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         if (holding.Lifetime is { } lifetime)
         {
             due = Earlier(due, clock.Monotonic + lifetime.LossDueIn(clock.Now));
-            // Another thread might have seen the jump just after this input's time. Arming the timer for the current
-            // time would then make it fire forever.
+            // Use the time at which the wall clock jump was seen, not the current time. Another thread might have seen
+            // the jump slightly after the state machine's current time, and a timer for the current time would then
+            // fire in an endless loop.
             if (holding.MeasuredAt < lifetime.JumpSeenAt)
                 due = Earlier(due, lifetime.JumpSeenAt);
         }

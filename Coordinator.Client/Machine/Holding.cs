@@ -2,13 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Combines a fencing token with its floors, so that readers always see values from the same grant.</summary>
+/// <summary>
+/// An immutable pair of a fencing token and its token floors, so that other threads never see a token and floors from
+/// different grants.
+/// </summary>
 /// <param name="Floors">For each resource, the lowest token that was still held at the time of the grant.</param>
 internal sealed record Grant(long Token, IReadOnlyList<long> Floors);
 
 /// <summary>
-/// The grant of one acquire to one of the client's sessions, for one or several resources. Invariant: it is in its
-/// session's list exactly while it is neither released nor lost.
+/// The client's record of one granted acquire request, which can cover one or several resources. Invariant: the record
+/// is in its session's list of grants if and only if it has been neither released nor lost.
 /// </summary>
 internal sealed class Holding(Session session, AcquireRequest request, IReadOnlyList<LocalQueue> queues) : ITimed
 {
@@ -20,18 +23,24 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     public AcquireRequest Request { get; } = request;
 
-    /// <summary>The local queues that this grant occupies.</summary>
+    /// <summary>The client-side queues of the resources that this grant covers.</summary>
     public IReadOnlyList<LocalQueue> Queues { get; } = queues;
 
     public string Name => Request.Names[0];
 
-    /// <summary>The request ID of the acquire.</summary>
+    /// <summary>The ID of the acquire request that was granted.</summary>
     public required long RequestId { get; init; }
 
-    /// <summary>The <see cref="AcquireOperation.Arrival"/> of the acquire that uses the lock.</summary>
+    /// <summary>
+    /// The position in the client-side queue order (<see cref="AcquireOperation.Arrival"/>) of the request that
+    /// currently uses this lock.
+    /// </summary>
     public long Arrival { get; set; }
 
-    /// <summary>Whether this is a reentry that has no end of its own at the server (below feature level 10).</summary>
+    /// <summary>
+    /// Whether this is a reentry into a lock for which the server tracks no separate deadline, so that it ends with the
+    /// original grant. This is the case below feature level 10.
+    /// </summary>
     public bool EndsWithGrant { get; set; }
 
     long ITimed.Id => RequestId;
@@ -40,7 +49,10 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     int ITimed.HeapIndex { get; set; } = -1;
 
-    /// <summary>The current token and floors, which an upgrade replaces. The handle reads them on any thread.</summary>
+    /// <summary>
+    /// The current fencing token and token floors. Upgrading the lock replaces them. The lock's handle can read this
+    /// property on any thread.
+    /// </summary>
     public Grant Grant
     {
         get => _grant;
@@ -49,7 +61,10 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
 
     public long Token => _grant.Token;
 
-    /// <summary>Whether the holder may only read. True from the start of a downgrade. The handle reads it on any thread.</summary>
+    /// <summary>
+    /// Whether the lock is held as a read lock. It becomes true as soon as a downgrade starts. The lock's handle can
+    /// read this property on any thread.
+    /// </summary>
     public bool IsShared
     {
         get => _isShared;
@@ -60,21 +75,22 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     public HoldingOperation? Downgrade { get; set; }
 
     /// <summary>
-    /// The time for which the cluster is guaranteed not to revoke the grant, apart from the end of its session. It is
-    /// <see langword="null"/> if there is no maximum hold.
+    /// The period during which the cluster is guaranteed not to revoke the lock, unless its session ends. It is
+    /// <see langword="null"/> if the lock has no maximum hold time.
     /// </summary>
     public SessionLifetime? Lifetime { get; set; }
 
     /// <summary>
-    /// The monotonic time at which the client releases the grant itself. This enforces the maximum hold of a reentry
-    /// whose original grant has a different limit or none. No other session can be granted the lock before then.
+    /// The monotonic time at which the client releases the lock automatically. This enforces the maximum hold time of a
+    /// reentry when the original grant has a different limit or none. No other session can be granted the lock before
+    /// then.
     /// </summary>
     public TimeSpan GiveBackAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>Whether the grant has been returned to a caller.</summary>
     public bool IsHandedOut { get; set; }
 
-    /// <summary>The time at which the client last queried the remaining maximum hold.</summary>
+    /// <summary>The time at which the client last queried the cluster for the lock's remaining hold time.</summary>
     public TimeSpan MeasuredAt { get; set; } = TimeSpan.MinValue;
 
     /// <summary>
@@ -94,7 +110,8 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     public bool IsKept { get; set; }
 
     /// <summary>
-    /// The node in the list of unused cached locks, or <see langword="null"/> if a caller has the handle.
+    /// The node of this lock in the list of cached locks that are not in use, or <see langword="null"/> if a caller
+    /// currently holds the lock's handle.
     /// </summary>
     public LinkedListNode<Holding>? Unused { get; set; }
 
@@ -103,28 +120,32 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// </summary>
     public RunResult? Result { get; set; }
 
-    /// <summary>Whether the grant has a maximum hold whose remaining time must still be queried.</summary>
+    /// <summary>
+    /// Whether the lock has a maximum hold time and the client must still query the cluster for how much of it remains.
+    /// </summary>
     public bool IsEndUnknown { get; set; }
 
     /// <summary>
-    /// The acquire that receives this grant when the remaining maximum hold is known, or <see langword="null"/> after
-    /// the grant has been returned.
+    /// The acquire request that is waiting to receive this lock until the remaining hold time is known, or
+    /// <see langword="null"/> after the lock has been returned to the caller.
     /// </summary>
     public AcquireOperation? Unmeasured { get; set; }
 
     /// <summary>
-    /// The monitor of this grant's deadline. It is opaque to the machine, and only the client's threads know its type.
+    /// The <c>LossMonitor</c> that watches this lock's deadline. It is typed as <c>object</c> because the state machine
+    /// never uses it.
     /// </summary>
     public object? Monitor { get; set; }
 
     /// <summary>
-    /// The node in the session's list, or <see langword="null"/> after a release has started or the grant or session is
-    /// lost.
+    /// The node of this grant in its session's list of grants, or <see langword="null"/> after a release has started or
+    /// the grant or session has been lost.
     /// </summary>
     public LinkedListNode<Holding>? Node { get; set; }
 
     /// <summary>
-    /// The unconfirmed releases, one for each resource. A waiting caller is attached to the first one.
+    /// The release operations that the cluster has not confirmed yet, one for each resource. A caller that waits for
+    /// the release is attached to the first operation.
     /// </summary>
     public List<ReleaseOperation> Releasing { get; } = [];
 
@@ -146,8 +167,8 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     };
 
     /// <summary>
-    /// Creates the command that downgrades this grant only. Other reentries that were granted the lock as exclusive
-    /// keep it exclusive.
+    /// Creates the command that downgrades only this grant to a read lock. If the session has also reentered the lock
+    /// exclusively through other requests, the lock stays exclusive for those.
     /// </summary>
     public DowngradeLock ToDowngradeLock() => new() { Name = Name, Token = Token, AcquireRequestId = RequestId };
 }

@@ -3,12 +3,16 @@ using static Coordinator.Client.Machine.MachineClock;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Handles acquires, which wait first in the client's local queues and then in the log (rule 16).</summary>
+/// <summary>
+/// Handles acquire requests, which wait first in the client's local queues and then in the cluster's queue (safety rule
+/// 16).
+/// </summary>
 internal sealed partial class Holdings
 {
     public void BeginAcquire(AcquireOperation acquire)
     {
-        // An acquire that another group's machine forwarded keeps its original deadline.
+        // Set the deadline only once. A request that was forwarded by the state machine of another group keeps its
+        // original deadline.
         if (acquire.IsBounded && acquire.WaitEnd == TimeSpan.MaxValue)
         {
             acquire.WaitEnd = clock.Monotonic + acquire.Wait;
@@ -36,7 +40,7 @@ internal sealed partial class Holdings
         }
         else if (IsOwnDeadlock(acquire))
         {
-            callers.Complete(acquire, new Completion.Refused(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire would wait for itself."));
+            callers.Complete(acquire, new Completion.Refused(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire request would wait for itself."));
             Serve(acquire.Queues);
         }
         else
@@ -53,8 +57,8 @@ internal sealed partial class Holdings
         : null;
 
     /// <summary>
-    /// Sends an acquire to the cluster, or serves it from a cached lock, after no other caller of this client blocks
-    /// it.
+    /// Sends an acquire request to the cluster, or completes it with a cached lock. It is called when no other caller
+    /// of this client blocks the request anymore.
     /// </summary>
     private void PassOn(AcquireOperation acquire)
     {
@@ -82,12 +86,16 @@ internal sealed partial class Holdings
             Serve(queue);
     }
 
-    /// <summary>Sends the next waiters of a local queue to the cluster after an occupant has left or changed.</summary>
+    /// <summary>
+    /// Sends the next waiting requests of a client-side queue to the cluster. It is called after one of this client's
+    /// holders of the lock, or a request for it, has finished or changed.
+    /// </summary>
     private void Serve(LocalQueue queue)
     {
         while (_queues.TakeNext(queue) is { } next)
         {
-            // The request timeout starts now, because only now does the acquire depend on the cluster.
+            // Start the request timeout now. Until this point, the request was waiting in the client and did not depend
+            // on the cluster.
             next.GiveUpAt = UnsentEnd(next);
             PassOn(next);
         }
@@ -98,7 +106,7 @@ internal sealed partial class Holdings
     private void OnLooked(LocalQueue queue, bool isAwaited)
     {
         queue.IsLookedAt = false;
-        // An idle queue might have been replaced by a new queue for the same name.
+        // Ignore an idle queue, because it might have been replaced by a new queue for the same lock.
         if (queue.IsIdle)
             return;
         queue.IsAwaited &= isAwaited;
@@ -108,7 +116,9 @@ internal sealed partial class Holdings
             _queues.LookForWaiters([queue]);
     }
 
-    /// <summary>Removes an acquire from the local queues and serves the waiters behind it.</summary>
+    /// <summary>
+    /// Removes an acquire request from the client-side queues, and lets the requests behind it proceed.
+    /// </summary>
     private void StopLocalWait(AcquireOperation acquire)
     {
         bool wasBlocking = !_queues.CanBePassed(acquire);
@@ -118,7 +128,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Ends a wait that expired in the client with a try, which distinguishes a held lock from an outage.
+    /// Handles a request whose wait time elapsed in the client-side queue. The request makes one last attempt without
+    /// waiting, so that the caller learns whether the lock is held or the cluster is unreachable.
     /// </summary>
     private void EndLocalWait(AcquireOperation acquire)
     {
@@ -130,7 +141,7 @@ internal sealed partial class Holdings
         ServeAfterWaiter(acquire, wasBlocking);
     }
 
-    // Serving a queue can examine all of its waiters, which is needless if they were free to pass the one that left.
+    // Reevaluating a queue can examine all of its waiters. Skip that work if the removed request was not blocking them.
     private void ServeAfterWaiter(AcquireOperation waiter, bool wasBlocking)
     {
         foreach (LocalQueue queue in waiter.Queues)
@@ -142,7 +153,10 @@ internal sealed partial class Holdings
         }
     }
 
-    /// <summary>Removes an acquire as an occupant of its local queues and releases its wait slot.</summary>
+    /// <summary>
+    /// Removes a request that is no longer pending at the cluster from its client-side queues. It also frees the
+    /// request's slot in the limit on requests that wait at the server.
+    /// </summary>
     public void LeaveQueues(AcquireOperation acquire)
     {
         foreach (LocalQueue queue in acquire.Queues)
@@ -159,16 +173,16 @@ internal sealed partial class Holdings
     {
         bool isWaiting = acquire.Frame!.Command.AcquireLock.WaitUs > 0;
         acquire.CancelAt = isWaiting ? acquire.WaitEnd + options.WaitGrace : TimeSpan.MaxValue;
-        // Once sent, an unbounded wait lasts as long as its session.
+        // Once sent, a request without a wait limit has no timeout and lasts as long as its session.
         TimeSpan end = acquire.WaitEnd > clock.Monotonic ? acquire.WaitEnd : clock.Monotonic;
-        // The same applies to a job run. If the client gave up too early, a granted run would be lost before it
-        // started.
+        // A request that starts a job run also has no timeout. If the client gave up too early, the cluster might grant
+        // a run that is never executed.
         acquire.GiveUpAt = acquire is { IsBounded: true, Request.Run: null } ? end + options.LastAnswerMax : TimeSpan.MaxValue;
     }
 
     /// <summary>
-    /// Returns the deadline for an acquire that cannot reach the cluster. This is the request timeout, but no later
-    /// than shortly after the end of its wait.
+    /// Returns the time at which an acquire request fails if it cannot reach the cluster. This is the end of the
+    /// request timeout, or shortly after the end of the request's wait time if that comes first.
     /// </summary>
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
@@ -176,8 +190,8 @@ internal sealed partial class Holdings
         return acquire.IsBounded ? Earlier(usual, Later(acquire.WaitEnd, clock.Monotonic + options.LastAnswerMax)) : usual;
     }
 
-    /// <summary>Handles the timers of an acquire that are due.</summary>
-    /// <returns><see langword="true"/> if the acquire needs no further timeout handling.</returns>
+    /// <summary>Handles the expired timers of an acquire request.</summary>
+    /// <returns><see langword="true"/> if the request needs no further timeout handling.</returns>
     public bool OnAcquireDue(AcquireOperation acquire)
     {
         if (clock.Monotonic >= acquire.IsLongAt)
@@ -194,8 +208,8 @@ internal sealed partial class Holdings
                 EndLocalWait(acquire);
             return true;
         }
-        // The server should have ended the wait by now. Cancel it in the log, because only the log can confirm "not
-        // acquired".
+        // The server should have timed out this request by now. Send a cancel request, because the client may report
+        // "not acquired" only after the replicated log has confirmed it.
         if (acquire.Session is not null && acquire.Cancel is null && clock.Monotonic >= acquire.CancelAt)
             BeginCancel(acquire, releaseIfGranted: false);
         return false;
@@ -214,8 +228,9 @@ internal sealed partial class Holdings
                 BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
             return;
         }
-        // A leader that runs an older version or has not applied the upgrade rejected the request before logging it. An
-        // earlier copy might be waiting in the log or might have been granted.
+        // The leader rejected this retry without logging it, because it runs an older version or has not applied the
+        // feature level upgrade yet. An earlier attempt might still be queued or might have been granted, so cancel the
+        // request.
         if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
         {
             callers.Complete(acquire, new Completion.Refused(result.Error, answer.Message));
@@ -240,8 +255,9 @@ internal sealed partial class Holdings
             EndCanceled(acquire);
             return;
         }
-        // If the wait was canceled by something other than this client, or overtook this client's own release, acquire
-        // again while time remains.
+        // Send a new acquire request if wait time remains and the failure was incidental. That is the case if this
+        // client did not cause the cancellation, or if the request arrived before this client's own release of the
+        // lock.
         bool isAskedAnew = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
             && (CanWait(acquire) || MetAnotherTry(acquire, result));
         if (isAskedAnew || MakeRoomFor(acquire, result))
@@ -270,11 +286,13 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Moves an acquire from a full session to the next session. The full session keeps its existing grants.
+    /// Moves an acquire request to the next session, because its session has reached the limit on held resources. The
+    /// full session keeps the locks that it already holds.
     /// </summary>
     private void LeaveFullSession(AcquireOperation acquire)
     {
-        // A reentry needs no capacity, so the grant that this acquire meant to reenter has ended.
+        // Reentering a lock does not count toward the session's limit. The rejection therefore shows that the session
+        // no longer holds the lock that this request meant to reenter.
         if (acquire.Joins is { Node: not null } gone)
             Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         if (acquire.Session == sessions.Current)
@@ -293,7 +311,8 @@ internal sealed partial class Holdings
     {
         acquire.IsResolved = true;
         open.Close(acquire);
-        // The name stays occupied while the cancel is open, so that the cancel cannot affect the next acquire.
+        // While a cancel request is open, this request keeps blocking the client-side queue, so that the cancellation
+        // cannot affect the next request for the same lock.
         if (acquire.Cancel is null)
             LeaveQueues(acquire);
     }
@@ -309,7 +328,7 @@ internal sealed partial class Holdings
         }
         if (isOver)
         {
-            // Any grant that the log still makes ends with the session.
+            // If the cluster still grants this request, the lock is released when the session ends.
             callers.Complete(acquire, new Completion.NotAcquired());
             Resolve(acquire);
             return;

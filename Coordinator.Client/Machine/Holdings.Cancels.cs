@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Cancels waits (rule 16). A cancel is retried until it is confirmed, and the name stays occupied until then. A grant
-/// that a cancel discovers is always either returned to the caller or released.
+/// Cancels acquire requests that were sent to the cluster (safety rule 16). A cancel request is retried until it is
+/// confirmed, and the client's other requests for the same lock wait until then. If the lock turns out to have been
+/// granted already, it is always either returned to the caller or released.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -34,8 +35,9 @@ internal sealed partial class Holdings
 
     private void BeginCancel(AcquireOperation acquire, bool releaseIfGranted)
     {
-        // Below feature level 9, a cancel that releases also ends the holds of the tries that joined this acquire. The
-        // client therefore receives such a grant and then releases only its own hold.
+        // Below feature level 9, a cancel request that also releases the lock would release it for this client's other
+        // requests that have reentered it. In that case, cancel without releasing. If the lock was granted, the client
+        // then releases only this request's own hold.
         bool isJoined = acquire is { Joins: null, Upgrades: null, Request.IsCounted: false, Queues: [{ OccupantCount: > 1 }] };
         acquire.Cancel = new CancelOperation(acquire, releaseIfGranted && !isJoined) { Id = open.NewId() };
         open.Add(acquire.Cancel, acquire.Session!);
@@ -45,23 +47,26 @@ internal sealed partial class Holdings
     public void OnCancelAnswer(CancelOperation cancel, CommandResult result)
     {
         AcquireOperation acquire = cancel.Acquire;
-        // Undoing a granted upgrade leaves the shared lock with the upgrade's token. No other session held the lock at
-        // that point.
+        // If the cancellation undid an upgrade that was already granted, the read lock keeps the upgrade's fencing
+        // token. That token is also the floor, because no other session held the lock at that point.
         if (result is { Outcome: Outcome.Cancelled, Token: not 0 } && acquire.Upgrades is { } shared)
             shared.Grant = new Grant(result.Token, [result.Token]);
         bool hasOutcome = result.Error == ErrorCode.Ok && result.Outcome != Outcome.None;
         bool isGrant = hasOutcome && result.Outcome == Outcome.Granted && !cancel.ReleaseIfGranted;
         if (acquire.IsResolved)
         {
-            // For a detached acquire, the cluster does not store that an earlier copy of this cancel released the grant.
+            // For a request that was detached from the session's request window, the cluster does not store the result
+            // of a cancellation. NotWaiting can then mean that an earlier attempt of this cancel request already
+            // released the lock.
             EndUnclaimed(cancel, isFound: hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting));
             return;
         }
         bool isOver = hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting);
         if (!isOver)
         {
-            // The log has neither a wait nor a grant, but the acquire has no response. It could still reach the log and
-            // then wait or hold without a caller. Send it first, and cancel it afterward.
+            // The cluster has no record of the acquire request, but the request has no response either. It could still
+            // arrive later and then wait for or hold the lock with no caller. Therefore, resend the acquire request
+            // first, and cancel it afterward.
             if (!acquire.IsOnWire && result.Error is ErrorCode.Ok or ErrorCode.NotWaiting)
                 open.Send(acquire);
             open.Reissue(cancel);
@@ -73,7 +78,8 @@ internal sealed partial class Holdings
         }
         else if (acquire is { IsDetached: true, Caller: not null, Request.Names.Count: 1 } && acquire.WaitEnd > clock.Monotonic)
         {
-            // The caller still waits, so the client acquires again. A repeat that is in transit has to be rejected first.
+            // The caller is still waiting, so send a new acquire request. If a retry of the old request is still in
+            // transit, wait for its rejection first.
             open.Close(cancel);
             acquire.Cancel = null;
             if (!acquire.IsOnWire)
@@ -93,8 +99,9 @@ internal sealed partial class Holdings
         AcquireOperation acquire = cancel.Acquire;
         Session session = cancel.Session!;
         open.Close(cancel);
-        // The client saw the grant, but the cancel did not find it. Below feature level 9, another reader's release can
-        // remove its request ID. The holder of an upgraded lock releases that lock itself.
+        // The client received a grant, but the cancel request did not find it, so release it explicitly. This can
+        // happen below feature level 9, where another reader's release can remove the grant's request ID. An upgraded
+        // lock is skipped because its holder releases it.
         if (acquire.Unclaimed is { } grant && !isFound && acquire.Upgrades is null)
         {
             Holding holding = new(session, acquire.Request, []) { RequestId = acquire.Slot!.RequestId };

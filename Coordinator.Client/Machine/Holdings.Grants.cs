@@ -2,12 +2,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Machine;
 
-/// <summary>Returns a grant to its caller only when it is certain that the grant is held and when it ends.</summary>
+/// <summary>
+/// Handles granted acquire requests. A lock is returned to its caller only when the client is certain that the lock is
+/// still held and knows its deadline.
+/// </summary>
 internal sealed partial class Holdings
 {
     /// <summary>
-    /// Returns whether a grant must be withheld because its session might have expired. The request is resent, with the
-    /// same result, until the state of the session is known.
+    /// Returns whether a granted lock must not be returned to the caller yet, because a wall clock jump suggests that
+    /// its session might have expired. The client resends the request, which returns the same result, until the state
+    /// of the session is known.
     /// </summary>
     public bool IsInDoubt(CommandOperation command) =>
         command is AcquireOperation { Caller: not null } or CancelOperation { Acquire.Caller: not null }
@@ -32,7 +36,9 @@ internal sealed partial class Holdings
         }
     }
 
-    /// <summary>Returns a grant to its caller, or releases it immediately if the caller has stopped waiting.</summary>
+    /// <summary>
+    /// Returns a granted lock to its caller, or releases it immediately if the caller has stopped waiting.
+    /// </summary>
     private void Grant(AcquireOperation acquire, CommandResult result)
     {
         Holding holding = Hold(acquire, result);
@@ -62,8 +68,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns whether a reader entered the session's lock while another client waits for it. The client learns of that
-    /// waiter only from this response. Readers that arrived before the session was granted the lock stay.
+    /// Returns whether a new reader joined this session's read lock ahead of another client that is waiting for the
+    /// lock. This client learns about that waiter only from the response. Readers that arrived before the session was
+    /// granted the lock do not count as overtaking.
     /// </summary>
     private static bool WouldOvertake(AcquireOperation acquire, CommandResult result) =>
         result.Awaited && acquire is { Caller: not null, Request: { IsShared: true, MayHoldAlready: false }, Queues: [var queue] }
@@ -111,7 +118,9 @@ internal sealed partial class Holdings
         return holding;
     }
 
-    /// <summary>Applies a granted upgrade, which makes the lock exclusive and gives it a new token.</summary>
+    /// <summary>
+    /// Applies a granted upgrade, which converts a read lock to a write lock and gives it a new fencing token.
+    /// </summary>
     private void GrantUpgrade(AcquireOperation acquire, Holding holding, CommandResult result)
     {
         bool isWanted = acquire.Caller is not null;
@@ -137,19 +146,23 @@ internal sealed partial class Holdings
             BeginOperation(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }) { Id = open.NewId() });
     }
 
-    /// <summary>Sets the deadline of a new grant if possible, and returns whether the deadline is known.</summary>
+    /// <summary>
+    /// Sets the deadline of a newly granted lock from its maximum hold time, if the client has enough information.
+    /// Returns whether the deadline is known.
+    /// </summary>
     private bool IsMeasured(AcquireOperation acquire, Holding holding, CommandResult result)
     {
         Holding? joined = acquire.Joins is { } known && known.Token == holding.Token ? known : null;
         bool isEntered = joined is not null || result.Holds > 0;
-        // A session holds a lock only once, so a new grant means that the previous grant has ended.
+        // A session can hold a lock only once. A grant with a new token therefore means that the session's previous
+        // grant of this lock has ended.
         if (joined is null && acquire.Joins is { Node: not null } gone)
             Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         TimeSpan maxHold = acquire.Request.MaxHold;
         ClientInstant sent = acquire.FirstSent!.Value;
         if (isEntered && !result.OwnEnd)
         {
-            // Below feature level 10, a reentry shares the maximum hold of the original grant.
+            // Below feature level 10, a reentry into a lock shares the maximum hold time of the original grant.
             holding.EndsWithGrant = true;
             if (maxHold > TimeSpan.Zero)
                 _deadlines.GiveBackAfter(holding, maxHold);
@@ -158,12 +171,14 @@ internal sealed partial class Holdings
             // passed.
             return joined is { Node: not null, IsEndUnknown: false };
         }
-        // A reentry is granted without waiting, so its hold can always be measured from the time it was sent.
+        // A reentry is granted without waiting, so its hold time can always be counted from the moment the request was
+        // sent. This check is needed only for other grants.
         if (!isEntered && _deadlines.IsLate(sent, maxHold))
         {
             if (!_deadlines.IsHalfLeft(sent, maxHold))
                 return false;
-            // The caller starts now, and the measurement extends the deadline.
+            // Return the lock now with the conservative deadline. The query for the remaining hold time extends the
+            // deadline later.
             Measure(holding);
         }
         _deadlines.Set(holding, sent, maxHold);
@@ -171,9 +186,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Measures the remaining hold time of a grant. The client needs this after a long wait, when the time of the grant
-    /// is unknown, and after a jump of the wall clock. It appends a no-op entry to the log and then reads the remaining
-    /// time. At least that much time remained when the entry was first sent.
+    /// Queries the cluster for how much of a lock's maximum hold time remains. The client needs this after a long wait,
+    /// because it does not know when the lock was granted, and after a wall clock jump. It first appends a no-op entry
+    /// to the log and then reads the remaining time. At least that much time remained when the no-op was first sent.
     /// </summary>
     private void Measure(Holding holding)
     {
@@ -188,8 +203,9 @@ internal sealed partial class Holdings
         open.Close(mark);
         if (holding.Node is null)
             return;
-        // Below feature level 9, another reader's release can remove this entry's request id while the entry stays held.
-        // The query then shows whether the session still has the grant.
+        // Treat the lock as lost if the cluster no longer knows its request ID, except for a reentry. Below feature
+        // level 9, another reader's release can remove a reentry's request ID while the lock stays held. The query
+        // below then shows whether the session still holds the lock.
         if (holding is { Unmeasured: not null, EndsWithGrant: false } && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
             Lose(holding, "The grant ended before it could be returned to the caller.", isOverInLog: true);
@@ -238,8 +254,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Completes the acquire of a grant that ended before it was returned. The caller receives the grant as already
-    /// lost.
+    /// Completes an acquire request whose lock ended while the client was still querying its remaining hold time. The
+    /// request receives a lock that is already marked as lost.
     /// </summary>
     private void EndUnmeasured(Holding holding)
     {

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Diagnoses waits that might be deadlocked on this client's own grants. Such a wait is logged and continues, because
-/// another task might release the lock. It is rejected if the caller has declared that no such task exists.
+/// Diagnoses long-waiting acquire requests that might be deadlocked on this client's own locks. Such a request is
+/// logged and continues to wait, because another task might release the lock. It is rejected instead if the caller has
+/// set <c>RefusesDeadlock</c>, which declares that no other task uses the session.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -24,7 +25,7 @@ internal sealed partial class Holdings
             : null;
 
     /// <summary>
-    /// Returns whether the acquire would wait for this client's own grant while no other task can release it.
+    /// Returns whether the request would wait for a lock that this client holds and that no other task can release.
     /// </summary>
     private bool IsOwnDeadlock(AcquireOperation acquire) =>
         !acquire.Request.IsConcurrent && FindOwnObstacle(acquire) is not null

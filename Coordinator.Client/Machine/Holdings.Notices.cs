@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles forced releases and release requests. From the first grant on, and again on each connection, the server
-/// sends the complete list of the session's grants. A missed notification therefore does no harm.
+/// Handles the server's notifications of forced releases and release requests. The client subscribes when a session
+/// acquires its first lock, and again on each new connection. Each notification contains the complete list of the
+/// session's locks, so a missed notification does no harm.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -17,8 +18,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Schedules a new subscription after the cluster rejected one, for example for lack of capacity. Cached locks are
-    /// released, because other clients cannot request them while the session is not observed.
+    /// Schedules another attempt to subscribe to a session's notifications after the cluster rejected the subscription,
+    /// for example for lack of capacity. The session's cached locks are released, because this client would not notice
+    /// that another client wants them.
     /// </summary>
     public void ObserveLater(Session session, ErrorCode code, string message)
     {
@@ -46,18 +48,19 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Compares a grant with the server's latest list. New grants are also compared, because no further list might
-    /// arrive. The list can overtake the grant, and a reentry can join a grant whose release was already requested.
+    /// Compares a lock with the server's latest list of the session's locks, to detect a forced release or a release
+    /// request. A newly granted lock is also compared, because no further list might arrive. The list can arrive before
+    /// the response that grants the lock, and a caller can reenter a lock whose release was already requested.
     /// </summary>
     private void Compare(Holding holding)
     {
-        // Skip a grant that was lost together with an earlier one, or that is newer than the list.
+        // Skip a lock that the client has already dropped, or that was granted after the server created the list.
         if (holding.Node is null || holding.Session.Told is not { } told || holding.Token > told.Index)
             return;
         SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(told.Holdings, holding, part))];
         if (found.Contains(null))
             Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
-        // A caller that has not received the grant yet is notified when it does.
+        // If the lock has not been returned to its caller yet, the release request is reported when it is returned.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
             AskForRelease(holding, asked.ReleaseReason);
     }
@@ -69,7 +72,8 @@ internal sealed partial class Holdings
             GiveBack(holding);
             return;
         }
-        // The cluster automatically requests the release of a cacheable lock, without giving a reason.
+        // When another client wants a lock that was acquired with KeepAfterRelease, the cluster requests its release
+        // automatically and gives no reason.
         if (reason.Length == 0 && holding.IsKept)
             reason = "Another client requested the lock.";
         holding.IsReleaseRequested = true;
@@ -80,16 +84,17 @@ internal sealed partial class Holdings
     private static SessionHolding? Find(ILookup<ResourceKey, SessionHolding> held, Holding holding, int part)
     {
         ResourceKey key = holding.Request.KeyOf(part);
-        // During an upgrade, the list can contain either token. Any entry matches, because a session holds a lock only
-        // once.
+        // During an upgrade, the server's list can contain either the old or the new fencing token. Accept any entry
+        // for this lock, because a session holds a lock only once.
         bool isUpgrading = holding.Queues.Count == 1 && holding.Queues[0].IsUpgrading;
         IEnumerable<SessionHolding> alike = held[key].Where(one => isUpgrading || one.Token == holding.Token);
         return holding.Request.IsCounted ? FindPermits([.. alike], holding, key) : alike.FirstOrDefault();
     }
 
     /// <summary>
-    /// Finds the list entry for a semaphore grant. Grants from the same log entry share a token, and below feature
-    /// level 9 releasing one can remove the other. The remaining entry then belongs to this grant.
+    /// Finds the entry for a semaphore grant in the server's list of the session's grants. Grants that were made by the
+    /// same log entry share a fencing token. Below feature level 9, releasing one of them can remove the entry of
+    /// another, so an entry with an unmatched request ID can belong to this grant.
     /// </summary>
     private static SessionHolding? FindPermits(SessionHolding[] alike, Holding holding, ResourceKey key)
     {

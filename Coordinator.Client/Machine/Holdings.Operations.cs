@@ -3,13 +3,17 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles the operations that only a holder can perform, and the loss of a grant whose session is still alive.
+/// Handles the operations that only a holder can perform, such as a downgrade or a leadership handover. It also handles
+/// the loss of a lock whose session is still alive.
 /// </summary>
 internal sealed partial class Holdings
 {
     private const string MaximumPassed = "The maximum hold time has elapsed.";
 
-    /// <summary>Starts a holder's operation on its grant, in the grant's session.</summary>
+    /// <summary>
+    /// Starts an operation on a held lock or leadership, such as a downgrade or a handover, in the session that holds
+    /// it.
+    /// </summary>
     public void BeginOperation(HoldingOperation operation)
     {
         if (operation.Holding.Node is null)
@@ -26,7 +30,8 @@ internal sealed partial class Holdings
     private void BeginDowngrade(HoldingOperation downgrade)
     {
         Holding holding = downgrade.Holding;
-        // There is nothing to downgrade, and the command could overtake an upgrade and undo it.
+        // The lock is already a read lock, so complete without sending anything. A redundant downgrade command could
+        // also overtake a later upgrade and undo it.
         if (holding.IsShared && (holding.Downgrade is null || holding.Queues[0].IsUpgrading))
         {
             CommandResult done = new() { Outcome = Outcome.Done, Token = holding.Token };
@@ -35,7 +40,8 @@ internal sealed partial class Holdings
         }
         AwaitDowngrade(holding);
         holding.Downgrade = downgrade;
-        // Readers can be granted before the response arrives, and the caller may stop waiting for it.
+        // Treat the lock as a read lock immediately. Other readers can be granted the lock before the response arrives,
+        // and the caller might stop waiting for that response.
         holding.IsShared = true;
         // The cluster never requests the release of a shared lock, so the lock can no longer be cached.
         holding.IsKept = false;
@@ -43,8 +49,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Orders the next command on a grant after its open downgrade. The token alone cannot do that: re-entries share a
-    /// token, and the cluster accepts the token from before an upgrade.
+    /// Delays the next command on a lock until the lock's pending downgrade has completed. The fencing token alone
+    /// cannot enforce this order, because reentries share a token and the cluster also accepts the token from before an
+    /// upgrade.
     /// </summary>
     private void AwaitDowngrade(Holding holding)
     {
@@ -56,7 +63,7 @@ internal sealed partial class Holdings
     {
         Holding holding = operation.Holding;
         callers.Complete(operation, new Completion.Answered(answer));
-        // The handle is already shared, so the downgrade is retried until the cluster applies it.
+        // The handle already acts as a read lock, so the downgrade is retried until the cluster applies it.
         if (operation.IsDowngrade && holding.Node is not null && !ErrorRules.MeansNotHeld(answer.Result.Error))
         {
             open.Reissue(operation);
@@ -76,7 +83,7 @@ internal sealed partial class Holdings
             case Command.OperationOneofCase.DowngradeLock:
                 Serve(holding.Queues);
                 break;
-            // The caller requested this loss, so it is not logged.
+            // The caller gave up the leadership deliberately, so the loss is not logged.
             case Command.OperationOneofCase.HandOver:
                 effects.Add(new ClientEffect.HoldingLost(holding, "The leadership was handed over."));
                 Drop(holding);
@@ -116,7 +123,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Notifies the holder that its grant is lost, and releases the grant unless the cluster has already ended it.
+    /// Notifies the application that a lock is lost, and releases the lock in the cluster unless the cluster has
+    /// already ended it.
     /// </summary>
     public void Lose(Holding holding, string reason, bool isOverInLog)
     {

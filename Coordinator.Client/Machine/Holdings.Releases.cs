@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Releases or caches grants. The next caller in this client gets a cached lock immediately, with the same token.
-/// Invariant: after the cluster requests a cached lock, the lock is released as soon as it is unused.
+/// Releases locks, or caches them if they were acquired with <c>KeepAfterRelease</c>. The next caller in this client
+/// gets a cached lock immediately, with the same fencing token. Invariant: after the cluster has requested the release
+/// of a cached lock, the client releases it as soon as no caller is using it.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -27,11 +28,15 @@ internal sealed partial class Holdings
             holding.Releasing.Add(new ReleaseOperation(holding, part) { Id = open.NewId() });
         foreach (ReleaseOperation part in holding.Releasing.ToArray())
             open.Add(part, holding.Session);
-        // Drop the grant after sending the release, so that the log sees the release before the next queued acquire.
+        // Remove the lock from the client's state only after sending the release, so that the cluster sees the release
+        // before the next queued acquire request.
         Drop(holding);
     }
 
-    /// <summary>Completes the release of one resource. The caller is completed after the last resource.</summary>
+    /// <summary>
+    /// Handles the completed release of one resource. If the handle covers several resources, the caller's task
+    /// completes only after the last one is released.
+    /// </summary>
     public void EndRelease(ReleaseOperation release)
     {
         open.Close(release);
@@ -43,7 +48,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Moves the caller and its deadline from one release to another, unless the other release already has a caller.
+    /// Transfers the waiting caller and its timeout from one release operation to another, unless the target operation
+    /// already has a caller.
     /// </summary>
     private void PassCaller(ReleaseOperation from, ReleaseOperation to)
     {
@@ -54,10 +60,12 @@ internal sealed partial class Holdings
         open.Arm(to);
     }
 
-    /// <summary>Releases a grant that has no caller.</summary>
+    /// <summary>Releases a lock on the client's own initiative, with no caller waiting for the result.</summary>
     private void GiveBack(Holding holding) => BeginRelease(new ReleaseOperation(holding) { Id = open.NewId() });
 
-    /// <summary>Removes a grant from the client's state and serves the waiters behind it.</summary>
+    /// <summary>
+    /// Removes a lock from the client's state, and lets the local requests that were waiting for it proceed.
+    /// </summary>
     public void Drop(Holding holding)
     {
         holding.Session.Holdings.Remove(holding.Node!);
@@ -88,7 +96,7 @@ internal sealed partial class Holdings
             return false;
         }
         _unused.Add(holding);
-        // The next handle gets its own monitor.
+        // Discard the LossMonitor. The next caller that takes the cached lock gets a new one.
         holding.Monitor = null;
         callers.Complete(release, new Completion.Released());
         if (_unused.Surplus is { } surplus)
@@ -98,7 +106,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Serves an acquire from a matching cached lock. A cached lock that does not match the request is released.
+    /// Completes an acquire request with a matching cached lock, and returns whether it did. A cached lock whose
+    /// options do not match the request is released.
     /// </summary>
     private bool TakeKept(AcquireOperation acquire)
     {
@@ -109,7 +118,8 @@ internal sealed partial class Holdings
             callers.Complete(acquire, new Completion.Acquired(kept));
             return true;
         }
-        // Occupy the queues first, so that the releases do not let another waiter pass this acquire.
+        // Register the request in its queues first, so that releasing the cached locks does not let another waiter pass
+        // it.
         foreach (LocalQueue queue in acquire.Queues)
             queue.Acquires.Add(acquire);
         foreach (LocalQueue queue in acquire.Queues)
@@ -121,8 +131,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Finds a cached lock that satisfies the acquire. If its session is in doubt, another client might hold the lock,
-    /// so the cache is bypassed.
+    /// Finds a cached lock that satisfies the request. The cache is bypassed if the lock's session might have expired,
+    /// because another client might hold the lock by now.
     /// </summary>
     private Holding? FindKept(AcquireOperation acquire) =>
         acquire.Queues is [{ Holdings: [{ Unused: not null } kept] }] && kept.Request.CanServe(acquire.Request) && !IsInDoubt(kept.Session)
@@ -130,9 +140,10 @@ internal sealed partial class Holdings
             : null;
 
     /// <summary>
-    /// Releases unused cached locks when an acquire hits a quota or session limit, and temporarily caches fewer locks.
+    /// Releases unused cached locks when an acquire request exceeds a quota or the session's limit on held locks. The
+    /// client also caches fewer locks for a while.
     /// </summary>
-    /// <returns>Whether capacity was freed after the acquire was sent, so that a retry can succeed.</returns>
+    /// <returns>Whether locks were released after the request was sent, so that a retry can succeed.</returns>
     private bool MakeRoomFor(AcquireOperation acquire, CommandResult result)
     {
         if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings) || acquire is not { Caller: not null, Cancel: null })
@@ -142,14 +153,17 @@ internal sealed partial class Holdings
         return acquire.LastSent.Monotonic <= _unused.RoomMadeAt;
     }
 
-    /// <summary>Releases the unused cached locks of a session, so that it can end when it holds nothing.</summary>
+    /// <summary>Releases a session's unused cached locks, so that they do not keep the session open.</summary>
     private void GiveBackKept(Session session)
     {
         foreach (Holding holding in session.Holdings.Where(holding => holding.Unused is not null).ToArray())
             GiveBack(holding);
     }
 
-    /// <summary>Starts draining the current session, so that a new session takes over.</summary>
+    /// <summary>
+    /// Retires the current session, so that new requests use a new session. The old session stays open until its locks
+    /// are released.
+    /// </summary>
     public void DrainCurrent()
     {
         Session full = sessions.Current!;

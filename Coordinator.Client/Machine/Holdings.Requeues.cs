@@ -3,16 +3,17 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Returns acquires from the server to the client's queues, because a limit was reached or because other callers have
-/// to pass. Invariant: an acquire returns only after its request and its cancellation have both ended in the log (rule
-/// 16).
+/// Moves acquire requests from the server back to the client-side queues, either because a limit was reached or to let
+/// other callers pass. Invariant: a request moves back only after the replicated log has recorded the end of both the
+/// request and its cancellation (safety rule 16).
 /// </summary>
 internal sealed partial class Holdings
 {
     private bool CanWait(AcquireOperation acquire) => acquire.Caller is not null && acquire.WaitEnd > clock.Monotonic;
 
     /// <summary>
-    /// Returns whether the server rejected the acquire because of a limit that other callers will free.
+    /// Returns whether the server rejected the request because of a limit on waiters or reentries, which will have room
+    /// again when other callers finish.
     /// </summary>
     private static bool IsOverLimit(AcquireOperation acquire, CommandResult result) =>
         result.Error == ErrorCode.TooManyWaiters || (result.Error == ErrorCode.TooManyReentries && !acquire.Request.MayHoldAlready);
@@ -25,13 +26,14 @@ internal sealed partial class Holdings
             ResolveAndRequeue(acquire);
             return;
         }
-        // Only other clients use up the limit, so no local event shows when the server has room again.
+        // Retry at the server. Only other clients are using up the limit, so no event in this client shows when there
+        // is room again.
         AskAnew(acquire);
     }
 
     /// <summary>
-    /// Ends an acquire whose wait the log has canceled. The caller continues to wait if the client canceled it to
-    /// yield.
+    /// Handles an acquire request whose cancellation the cluster has confirmed. If the client canceled it only to let
+    /// other callers pass, the request returns to the client-side queue. Otherwise, it completes as not acquired.
     /// </summary>
     private void EndCanceled(AcquireOperation acquire)
     {
@@ -48,7 +50,8 @@ internal sealed partial class Holdings
     {
         acquire.ReturnsToQueue = true;
         Resolve(acquire);
-        // The caller's deadline also applies while the cancellation is open.
+        // Keep the request's timer running, because the caller's timeout also applies while the cancel request is
+        // pending.
         if (acquire.Cancel is not null)
             open.Arm(acquire);
     }
@@ -73,8 +76,9 @@ internal sealed partial class Holdings
         ReservationRules.NextYieldUs(acquire.ArrivedAt.Ticks / TimeSpan.TicksPerMicrosecond, clock.Monotonic.Ticks / TimeSpan.TicksPerMicrosecond));
 
     /// <summary>
-    /// Lets other callers pass a request for several locks (rule 20). An acquire without a wait slot probes again,
-    /// because the acquires in the slots may wait for its caller.
+    /// Periodically lets other callers pass a request for several locks (safety rule 20). This method also retries a
+    /// request that could not wait at the server because the client's limit on waiting requests was reached. The
+    /// requests that are waiting there might be blocked by this request's caller.
     /// </summary>
     private void Yield(AcquireOperation acquire)
     {
@@ -90,18 +94,19 @@ internal sealed partial class Holdings
         }
         else if (acquire.IsInLocalQueue)
         {
-            // Serving a queue can examine all of its waiters, so only the first waiter does it. Every later request
-            // for several locks can be passed at any time.
+            // Reevaluating a queue can examine all of its waiters, so do it only for queues in which this request is
+            // first. A request for several locks that is not first can be passed at any time anyway.
             Serve([.. acquire.Queues.Where(queue => queue.Waiting.First?.Value == acquire)]);
         }
-        // A session waits for a lock only once, so the request has to leave the server before another caller can pass.
+        // A session can have only one waiting request per lock. This request must therefore be canceled at the server
+        // before another caller of this client can pass it.
         else if (isSeveral && link.IsReady && acquire is { Session: not null, Cancel: null, HasWaitSlot: true } && BlocksLocalWaiter(acquire))
         {
             BeginCancel(acquire, releaseIfGranted: false);
         }
     }
 
-    // A waiter that needs all of the same locks gains nothing by passing.
+    // Ignore local waiters that need all of this request's locks, because they gain nothing by passing it.
     private static bool BlocksLocalWaiter(AcquireOperation acquire) =>
         acquire.Queues.SelectMany(queue => queue.Waiting).Any(waiter => !acquire.Queues.All(waiter.Queues.Contains));
 }

@@ -3,12 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Decides tries that meet other callers of this client. Invariant: a try that is behind an unanswered acquire fails
-/// only after the cluster has responded, so an outage is not reported as a lock that is held.
+/// Handles try-acquire requests (requests that do not wait) for locks that other callers of this client hold or have
+/// requested. Invariant: a try-acquire request that is behind a pending acquire request fails only after the cluster
+/// has responded. An outage is therefore never reported as a held lock.
 /// </summary>
 internal sealed partial class Holdings
 {
-    // One linearizable read serves all tries that started before it was sent. Checks are numbered from 1.
+    // A quorum check is a linearizable read that shows that the cluster is reachable. One check serves all try-acquire
+    // requests that started before it was sent. Checks are numbered from 1.
     private QueryOperation? _quorumCheck;
     private long _startedChecks;
     private long _passedCheck;
@@ -22,8 +24,10 @@ internal sealed partial class Holdings
         UpdateQuorumCheck();
     }
 
-    /// <summary>Sends the try to the cluster or fails it, unless its result depends on an open request.</summary>
-    /// <returns>Whether the try was sent or failed.</returns>
+    /// <summary>
+    /// Sends a try-acquire request to the cluster or fails it, unless its result depends on another pending request.
+    /// </summary>
+    /// <returns>Whether the request was sent or failed.</returns>
     private bool Decide(AcquireOperation acquire)
     {
         bool canGo = _queues.CanGo(acquire);
@@ -52,16 +56,21 @@ internal sealed partial class Holdings
     {
         for (LinkedListNode<AcquireOperation>? node = queue.Tries.First; node is { Value: var next };)
         {
-            // Deciding a try can serve this queue recursively, which invalidates the node.
+            // Deciding a request can reevaluate this queue recursively and invalidate the node, so restart from the
+            // first node.
             if (Decide(next))
                 node = queue.Tries.First;
-            // An undecided try of this lock alone waits for an acquire in this queue, whose end serves the queue again.
+            // Stop at an undecided request for only this lock. It is waiting for a pending acquire request in this
+            // queue, and the queue is reevaluated when that request ends.
             else
                 node = next.Request.Names.Count == 1 ? null : node.Next;
         }
     }
 
-    /// <summary>Starts a check if the newest try needs one, and withdraws a check that no try needs.</summary>
+    /// <summary>
+    /// Starts a quorum check if the newest try-acquire request needs one, and cancels a running check if no such
+    /// request remains.
+    /// </summary>
     private void UpdateQuorumCheck()
     {
         if (_queues.Tries.Count == 0 && _quorumCheck is { } unneeded)
@@ -72,7 +81,8 @@ internal sealed partial class Holdings
         else if (_quorumCheck is null && _queues.Tries.Last?.Value.QuorumCheck > _startedChecks)
         {
             _startedChecks++;
-            // Every caller is allowed to make this small read, whether or not the session exists.
+            // Use a session lookup as the quorum check. It is a small read that every caller is allowed to make,
+            // whether or not session 1 exists.
             _quorumCheck = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = open.NewId() };
             open.Add(_quorumCheck);
         }
@@ -92,8 +102,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns whether the server rejected a try only because the session was making another try, which waited for a
-    /// cached lock. The rejected try can share the result of that try.
+    /// Returns whether the server rejected a try-acquire request only because another try-acquire request of the same
+    /// session was pending, waiting for a cached lock to be released. The rejected request can be resent to share the
+    /// other request's result.
     /// </summary>
     private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
         result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }

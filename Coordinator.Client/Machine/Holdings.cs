@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Manages all grants and waits of the client's sessions, from the acquire to the confirmed release. Invariant: a wait
-/// ends only with a result from the log or with the end of its session (rule 16).
+/// Manages all locks, semaphore permits and leaderships of the client's sessions, from the acquire request to the
+/// confirmed release. Invariant: a request that was sent ends only when the replicated log has recorded its result or
+/// its session ends (safety rule 16).
 /// </summary>
 internal sealed partial class Holdings(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, SessionList sessions, Callers callers, OpenOperations open,
@@ -14,7 +15,9 @@ internal sealed partial class Holdings(
     private readonly HoldDeadlines _deadlines = new(options, clock);
     private readonly UnusedHoldings _unused = new(clock);
 
-    /// <summary>The acquires that wait behind other callers of this client and have not been sent yet.</summary>
+    /// <summary>
+    /// The acquire requests that wait behind other callers of this client and have not been sent to the cluster yet.
+    /// </summary>
     public IEnumerable<AcquireOperation> WaitingHere => _queues.Waiting;
 
     public TimeSpan NextDue => _deadlines.NextDue;
@@ -34,7 +37,7 @@ internal sealed partial class Holdings(
             case CancelOperation cancel:
                 OnCancelAnswer(cancel, result);
                 break;
-            // Retry a rejected release indefinitely. Otherwise the grant would be held until the session ends.
+            // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
             case ReleaseOperation when !ErrorRules.MeansNotHeld(result.Error):
                 effects.Log(new ClientEvent.ReleaseRefused(result.Error, answer.Message));
                 open.Reissue(command);

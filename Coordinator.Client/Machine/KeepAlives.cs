@@ -10,12 +10,12 @@ namespace Coordinator.Client.Machine;
 internal sealed class KeepAlives(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, QuorumWatch quorum, SessionList sessions, OpenOperations open)
 {
-    // The keep-alives that were sent on the current link and have no response yet.
+    // The keep-alives that were sent on the current connection and have no response yet.
     private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _asked = [];
 
     /// <summary>
-    /// Returns the time until the next keep-alive. It is due a third of the lifetime after the last confirmed
-    /// keep-alive was sent, and it is repeated until one is confirmed.
+    /// Returns the time until a session's next keep-alive is due. A keep-alive is due when a third of the session's
+    /// lifetime has passed since the last confirmed one was sent. It is then repeated until one is confirmed.
     /// </summary>
     public static TimeSpan DueIn(Session session, ClientInstant now)
     {
@@ -41,7 +41,8 @@ internal sealed class KeepAlives(
     }
 
     /// <summary>
-    /// Sends a keep-alive for every session on a new link, because those on the previous link might be lost.
+    /// Sends a keep-alive for every session on a new connection, because the keep-alives sent on the previous
+    /// connection might have been lost.
     /// </summary>
     public void SendAll()
     {

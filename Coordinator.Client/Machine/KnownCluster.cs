@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The facts that servers have reported about their cluster. The same address can later serve a different cluster, for
-/// example one that was restored from a backup or started with a mistyped data directory. Invariant: a log position of
-/// one cluster is never used for another.
+/// The information that servers have reported about their cluster. The same address can later serve a different
+/// cluster, for example one that was restored from a backup or started with a mistyped data directory. Invariant: a log
+/// position of one cluster is never used for another.
 /// </summary>
 internal sealed class KnownCluster(int groups)
 {
@@ -13,13 +13,13 @@ internal sealed class KnownCluster(int groups)
     public string Id { get; private set; } = "";
 
     /// <summary>
-    /// The number of groups, or 0 until a server has reported it. It never changes, because it determines the group of
-    /// each name.
+    /// The number of Raft groups, or 0 until a server has reported it. It never changes, because it determines which
+    /// group stores each resource and key.
     /// </summary>
     public int Groups { get; private set; } = groups;
 
     /// <summary>
-    /// The highest log index in any response. The client never reads a state that is older than this index (rule 23).
+    /// The highest log index in any response. The client never reads a state that is older than this index (safety rule 23).
     /// </summary>
     public long SeenIndex { get; private set; }
 
@@ -45,7 +45,8 @@ internal sealed class KnownCluster(int groups)
         Id = id;
         if (former.Length == 0)
             return null;
-        // Otherwise a cluster with lower log indexes would appear rolled back for the rest of this client's lifetime.
+        // Reset the highest log index seen. Otherwise, a new cluster with lower log indexes would appear rolled back
+        // for the rest of this client's lifetime.
         SeenIndex = 0;
         return former;
     }

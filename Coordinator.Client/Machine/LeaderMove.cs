@@ -4,48 +4,54 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Moves a busy client to the leader's server, because every other server must forward commands there. The new
-/// connection is opened while the old one stays in use. Invariant: no failure of the leader's server during a move
-/// loses a request or a session.
+/// Switches a busy client's connection to the server that hosts the leader, because every other server must forward
+/// commands there. The new connection is opened while the old one stays in use. Invariant: a failure of the leader's
+/// server during the switch never loses a request or a session.
 /// </summary>
 internal sealed class LeaderMove(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link)
 {
     /// <summary>
-    /// The minimum excess of forwarded commands over locally served requests within <see cref="Window"/> that justifies
-    /// a move.
+    /// The client switches to the leader's server if, within one <see cref="Window"/>, forwarded requests outnumber
+    /// requests that the current server handled itself by at least this amount.
     /// </summary>
     public const int HandedOnMin = 100;
 
     /// <summary>
-    /// The minimum measurement window. Each client adds up to 50% of jitter, so that clients do not all move at once
-    /// after a leader change.
+    /// The minimum period over which forwarded requests are counted. Each client adds up to 50% of jitter, so that
+    /// clients do not all reconnect at once after a leader change.
     /// </summary>
     public static readonly TimeSpan Window = TimeSpan.FromSeconds(10);
 
     private readonly ExponentialBackoff _retryBackoff = new(TimeSpan.FromMinutes(1), TimeSpan.FromHours(1));
 
-    // New requests are held back while the old connection drains.
+    // The maximum time to wait for transactions on the old connection to complete. It is short because new requests are
+    // delayed during this time.
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(250);
 
     private string _leader = "";
     private int _handedOn;
     private TimeSpan _windowEnd;
 
-    // The number of the connection that is being opened.
+    // The link number that identifies the connection being opened to the leader, or null if none is being opened.
     private int? _number;
     private TimeSpan _giveUpAt = TimeSpan.MaxValue;
     private TimeSpan _notBefore = TimeSpan.MinValue;
 
     public TimeSpan NextDue => _giveUpAt;
 
-    /// <summary>Whether the new connection is open and the old one is being drained.</summary>
+    /// <summary>
+    /// Whether the connection to the leader is open and the client is waiting for transactions on the old connection to
+    /// complete.
+    /// </summary>
     public bool IsConnected { get; private set; }
 
     public bool IsOpening(int number) => _number == number;
 
-    /// <summary>Counts a served request.</summary>
+    /// <summary>
+    /// Counts a completed request as either forwarded to the leader or handled by the connected server.
+    /// </summary>
     /// <param name="leaderHint">The address of the leader's server, if a different server responded.</param>
-    /// <returns>Whether the client should move now.</returns>
+    /// <returns>Whether the client should now connect to the leader's server.</returns>
     public bool OnAnswer(string leaderHint)
     {
         if (!options.FollowsLeader || _number is not null)
@@ -81,7 +87,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         _giveUpAt = Earlier(_giveUpAt, clock.Monotonic + DrainTimeout);
     }
 
-    /// <summary>Switches the link to the new connection.</summary>
+    /// <summary>Makes the new connection to the leader the client's current connection.</summary>
     public void Finish()
     {
         (int number, _number) = (_number!.Value, null);
@@ -92,7 +98,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     }
 
     /// <summary>
-    /// Resets the delay between moves after the leader's server has been accepted as a member of the cluster.
+    /// Resets the delay between attempts to switch servers, after the leader's server has sent a valid Welcome frame.
     /// </summary>
     public void OnWelcome()
     {
@@ -100,14 +106,16 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
             _retryBackoff.Reset();
     }
 
-    /// <summary>Abandons the move because the leader's server could not be reached in time.</summary>
+    /// <summary>Abandons the switch to the leader's server because that server could not be reached in time.</summary>
     public void Fail(string reason)
     {
         effects.Log(new ClientEvent.NotMoved(_leader, reason));
         Decline();
     }
 
-    /// <summary>Abandons the move because it would disrupt an operation that started in the meantime.</summary>
+    /// <summary>
+    /// Abandons the switch to the leader's server because it would disrupt an operation that started in the meantime.
+    /// </summary>
     public void Decline()
     {
         Rest();
@@ -124,7 +132,9 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
             Fail($"The server did not respond within {options.SilenceMax}.");
     }
 
-    /// <summary>Cancels the move because the current link has closed or is no longer needed.</summary>
+    /// <summary>
+    /// Cancels the switch to the leader's server because the current connection has closed or is no longer needed.
+    /// </summary>
     public void Cancel()
     {
         if (_number is { } number)
@@ -134,6 +144,8 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         _giveUpAt = TimeSpan.MaxValue;
     }
 
-    /// <summary>Delays the next move. The delay doubles with each unsuccessful attempt.</summary>
+    /// <summary>
+    /// Delays the next attempt to switch to the leader's server. The delay doubles with each unsuccessful attempt.
+    /// </summary>
     private void Rest() => _notBefore = clock.Monotonic + _retryBackoff.NextDelay();
 }

@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A lease that was granted to this client. Invariant: an ended lease never becomes valid again. Like a session's, its
-/// lifetime is measured from when the last confirmed request was sent (rule 13).
+/// A lease that was granted to this client. Invariant: an ended lease never becomes valid again. The client measures
+/// the lease's lifetime from the moment it sent the last confirmed request, as it does for a session (safety rule 13).
 /// </summary>
 internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) : ITimed
 {
@@ -13,10 +13,12 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
 
     public TimeSpan Ttl { get; } = ttl;
 
-    /// <summary>Whether the machine renews the lease automatically.</summary>
+    /// <summary>Whether the client renews the lease automatically.</summary>
     public bool IsRenewed { get; } = isRenewed;
 
-    /// <summary>Whether the lease has a lock delay, which blocks the name for a time after the lease expires.</summary>
+    /// <summary>
+    /// Whether the lease has a lock delay, which prevents it from being acquired again for some time after it expires.
+    /// </summary>
     public bool HasDelay { get; init; }
 
     public required SessionLifetime Lifetime { get; set; }
@@ -27,14 +29,18 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
 
     int ITimed.HeapIndex { get; set; } = -1;
 
-    /// <summary>The automatic renewal that has no response yet. It is retried until it gets one.</summary>
+    /// <summary>
+    /// The automatic renewal request that is in progress, or <see langword="null"/> if there is none. It is retried
+    /// until a response arrives.
+    /// </summary>
     public RenewLeaseOperation? Renewal { get; set; }
 
-    /// <summary>Whether the lease must be renewed as soon as a link is available.</summary>
+    /// <summary>Whether the lease must be renewed as soon as a connection is available.</summary>
     public bool IsRenewalDue { get; set; }
 
     /// <summary>
-    /// The monitor of this lease's deadline. It is opaque to the machine, and only the client's threads know its type.
+    /// The <c>LossMonitor</c> that watches this lease's deadline. It is typed as <c>object</c> because the state
+    /// machine never uses it.
     /// </summary>
     public object? Monitor { get; set; }
 

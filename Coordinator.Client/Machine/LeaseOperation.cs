@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A lease request, which has no session. Unlike other requests without a session, it is safe to retry (rule 15),
-/// because an acquire has a nonce and a renewal or release identifies the lease.
+/// A request to acquire, renew or release a lease. It has no session. Unlike other requests without a session, it is
+/// safe to retry, because an acquire request has a nonce and a renewal or release identifies the lease (safety rule
+/// 15).
 /// </summary>
 internal abstract class LeaseOperation : Operation
 {
@@ -19,7 +20,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
 
     public TimeSpan Ttl => TimeSpan.FromMicroseconds(acquire.TtlUs);
 
-    /// <summary>Whether the machine renews the lease automatically.</summary>
+    /// <summary>Whether the client renews the lease automatically.</summary>
     public bool IsRenewed => isRenewed;
 
     public bool HasDelay => acquire.LockDelayUs > 0;

@@ -4,25 +4,27 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Manages leases, which are granted immediately or not at all, renewed by the machine, and lost at their own deadlines
-/// (rule 13).
+/// Manages the client's leases. It acquires them without waiting, renews them automatically if requested, and marks
+/// each one as lost when its deadline passes (safety rule 13).
 /// </summary>
 internal sealed class Leases(MachineOptions options, MachineClock clock, EffectList effects, Callers callers, OpenOperations open)
 {
     private readonly TimerHeap<Lease> _timers = new();
 
-    // The leases whose renewal is due and is waiting for a link.
+    // The leases whose renewal is due and will be sent when a connection is available.
     private readonly List<Lease> _toRenew = [];
 
     public bool IsAny => _timers.Count > 0;
 
-    // Include the wall clock check, because nothing else schedules it when there is no session.
+    // Include the periodic check for wall clock jumps, because nothing else schedules it if the client has leases but
+    // no session.
     public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallLookDue) : TimeSpan.MaxValue;
 
     public void Begin(LeaseOperation operation)
     {
-        // A lost lease that the client renewed is already released or left to expire. Any other lease may have been
-        // renewed by its id and outlive the local deadline, so its release is always sent.
+        // If an automatically renewed lease was lost, the client has already released it or left it to expire, so send
+        // nothing. Any other lease might have been renewed by its ID and still exist after the local deadline, so its
+        // release is always sent.
         if (operation is ReleaseLeaseOperation { Lease: { IsOver: true, IsRenewed: true } })
         {
             callers.Complete(operation, new Completion.Released());
@@ -83,8 +85,8 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         Lease lease = new(acquire.Name, result.Token, acquire.Ttl, acquire.IsRenewed)
         {
             HasDelay = acquire.HasDelay,
-            // A resend with the same nonce renews the lease, and a response on this link always belongs to the latest
-            // send.
+            // Count the lifetime from the most recent send. Resending the request with the same nonce renews the lease,
+            // and a response on this connection always belongs to the most recent send.
             Lifetime = options.LifetimeFrom(acquire.LastSent, options.Validity(acquire.Ttl)),
         };
         SetTimer(lease);

@@ -4,13 +4,14 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The state of the client's connection to a server. It selects the next endpoint and detects an unresponsive server.
-/// Invariant: the link number increases with each attempt, and at most one link is active. <see cref="LeaderMove"/> can
-/// be opening the next connection at the same time.
+/// The state of the client's connection to a server, called a link. This class selects the next endpoint and detects an
+/// unresponsive server. Invariant: each connection attempt gets a higher link number, and at most one link is active.
+/// <see cref="LeaderMove"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class Link(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, SessionList sessions)
 {
-    // The number of rejections by one server before another is tried. An election has usually finished by then.
+    // The number of consecutive rejections by one server after which the client tries another server. A leader election
+    // has usually finished by then.
     private const int RefusalsMax = 4;
 
     private Phase _phase = Phase.Idle;
@@ -22,15 +23,15 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
-    // The number of consecutive links without a successful response.
+    // The number of consecutive connections that ended without a successful response.
     private int _failures;
 
-    // The number of consecutive server-specific rejections on this link.
+    // The number of consecutive rejections on this connection that were caused by the state of the connected server.
     private int _refusals;
 
     private string _trouble = "";
 
-    // The latest rejection, its time, and the number of failed links at that time.
+    // The latest rejection, its time, and the number of failed connections at that time.
     private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _refusal;
 
     // The number of outstanding responses that are expected promptly.
@@ -59,30 +60,34 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public string Endpoint { get; private set; } = "";
 
     /// <summary>
-    /// Whether the address came from a server's hint instead of the options. From this client's network, it might lead
-    /// to another cluster.
+    /// Whether the endpoint was suggested by a server instead of configured in the options. From this client's network,
+    /// a suggested address might lead to a different cluster.
     /// </summary>
     public bool IsHinted { get; private set; }
 
     /// <summary>
-    /// A description of the latest problem, for timeout messages. A recent rejection takes precedence, because it is
-    /// more informative than another server being unreachable.
+    /// A description of the latest connection problem, for use in timeout messages. A recent rejection by a server
+    /// takes precedence over a later connection failure, because it is more informative.
     /// </summary>
     public string Trouble => IsRefusalRecent ? _refusal!.Value.Text
         : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
         : _trouble;
 
-    /// <summary>The error code of the recent rejection, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// The error code with which a server recently rejected a request, or <see langword="null"/> if there was no recent
+    /// rejection.
+    /// </summary>
     public ErrorCode? Refusal => IsRefusalRecent ? _refusal!.Value.Code : null;
 
     /// <summary>
-    /// The number of consecutive links that were dropped because their server could not reach a quorum.
+    /// The number of consecutive connections that the client closed because their server could not reach a quorum.
     /// </summary>
     public int CutOffs { get; set; }
 
     /// <summary>
-    /// Whether the latest rejection can explain a request that times out now, even if other requests succeeded since.
-    /// It no longer counts after all endpoints have failed.
+    /// Whether the latest rejection by a server is recent enough to be reported as the cause of a request timeout, even
+    /// if other requests have succeeded since. The rejection is no longer reported once all endpoints have failed after
+    /// it.
     /// </summary>
     private bool IsRefusalRecent => _refusal is { } refusal && clock.Monotonic - refusal.At <= options.RequestTimeout
         && _failures - refusal.Failures <= options.Endpoints.Count;
@@ -115,13 +120,14 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     private TimeSpan Patience =>
         IsReady ? options.QuorumSilenceMax(CutOffs)
-        // Keep connection attempts short while a session is alive, so that it does not expire.
+        // Use a short connection timeout while a session is alive, so that the client can try another server before the
+        // session expires.
         : sessions.IsAnyAlive ? options.SilenceMax
         : options.ConnectMax(_failures / options.Endpoints.Count);
 
     /// <summary>
-    /// Returns whether link <paramref name="number"/> is the current link and is not closed, so that its events are
-    /// relevant.
+    /// Returns whether <paramref name="number"/> identifies the current connection and that connection is not closed.
+    /// Events of other connections are ignored.
     /// </summary>
     public bool IsPresent(int number) => number == _number && _phase is not (Phase.Idle or Phase.Stopped);
 
@@ -139,7 +145,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         effects.Add(new ClientEffect.Connect(_number, Endpoint));
     }
 
-    /// <summary>Allocates the number of a new connection.</summary>
+    /// <summary>Allocates the number that identifies a new connection.</summary>
     public int NewNumber() => ++_lastNumber;
 
     /// <summary>Replaces the current connection with the open connection <paramref name="number"/>.</summary>
@@ -151,7 +157,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         Greet(number);
     }
 
-    /// <summary>Sends the Hello frame after the WebSocket of link <paramref name="number"/> has opened.</summary>
+    /// <summary>
+    /// Sends the Hello frame after the WebSocket connection identified by <paramref name="number"/> has opened.
+    /// </summary>
     public void Greet(int number)
     {
         if (number != _number || _phase != Phase.Connecting)
@@ -164,7 +172,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         });
     }
 
-    /// <summary>Marks the link as ready after a valid Welcome frame.</summary>
+    /// <summary>Marks the connection as ready for requests after the server has sent a valid Welcome frame.</summary>
     public void Begin(string siloId)
     {
         _phase = Phase.Ready;
@@ -184,8 +192,8 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public void Unexpect() => _expected = Math.Max(0, _expected - 1);
 
-    /// <summary>Records that a frame arrived on link <paramref name="number"/>.</summary>
-    /// <returns>Whether the frame belongs to the current link and must be processed.</returns>
+    /// <summary>Records that a frame arrived on the connection identified by <paramref name="number"/>.</summary>
+    /// <returns>Whether the frame belongs to the current connection and must be processed.</returns>
     public bool Hear(int number)
     {
         if (number != _number || _phase is not (Phase.Greeting or Phase.Ready))
@@ -194,7 +202,10 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         return true;
     }
 
-    /// <summary>Records that link <paramref name="number"/> last received data at <paramref name="since"/>.</summary>
+    /// <summary>
+    /// Records that the connection identified by <paramref name="number"/> last received data, possibly a partial
+    /// frame, at the time <paramref name="since"/>.
+    /// </summary>
     public void HearPart(int number, TimeSpan since)
     {
         if (number == _number && _silentSince < since)
@@ -202,13 +213,13 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     }
 
     /// <summary>Checks whether the server has been unresponsive for too long.</summary>
-    /// <returns>The reason to drop the link, or <see langword="null"/> if the link is healthy.</returns>
+    /// <returns>The reason to close the connection, or <see langword="null"/> if the connection is healthy.</returns>
     public string? FindSilence()
     {
         if (clock.Monotonic < SilenceEnd)
             return null;
-        // Pings detect a dead connection. A server that reaches this timeout is therefore alive but cannot reach a
-        // quorum.
+        // WebSocket pings would already have detected a dead connection. If this timeout expires on a ready connection,
+        // the server is therefore alive but cannot reach a quorum.
         string reason = $"The server did not respond within {Patience}.";
         if (IsReady)
             CutOff(reason);
@@ -232,7 +243,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>
-    /// <returns>The reason to try another server, or <see langword="null"/> to keep the link.</returns>
+    /// <returns>The reason to try another server, or <see langword="null"/> to keep the connection.</returns>
     public string? OnRefusal(ErrorCode code, string message, string leaderHint)
     {
         NoteRefusal(code, message);
@@ -251,7 +262,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
-    /// <summary>Records that the link could not be opened or has closed, and schedules the next attempt.</summary>
+    /// <summary>
+    /// Records that the connection could not be opened or has closed, and schedules the next attempt.
+    /// </summary>
     public void End(string reason)
     {
         _trouble = $"{Endpoint}: {reason}";
@@ -262,6 +275,6 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
     }
 
-    /// <summary>Stops the link permanently.</summary>
+    /// <summary>Stops connecting permanently, when the client shuts down.</summary>
     public void Stop() => _phase = Phase.Stopped;
 }

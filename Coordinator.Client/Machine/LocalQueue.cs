@@ -1,32 +1,40 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The client's queue for one resource. A session holds or waits for a lock only once, so other callers of the client
-/// wait here in order of arrival. Invariant: the queue has several occupants only if they can share the session's
-/// grant, or if the resource is a semaphore. Permits that are held do not occupy the queue.
+/// The client-side queue for one resource. A session can hold or wait for a lock only once, so other callers of the
+/// client wait here in order of arrival. The queue's occupants are the client's current holders of the lock and the
+/// requests that were sent to the cluster. Invariant: there are several occupants only if they can share the session's
+/// grant, or if the resource is a semaphore. Semaphore permits that are already held do not count as occupants.
 /// </summary>
 internal sealed class LocalQueue(ResourceKey key)
 {
-    // The server's default limit, both for the waiters of a resource and for the entries into a lock.
+    // The server's default limit on the number of waiters for a resource, which is also its limit on reentries into a
+    // lock.
     private const int MaxCapacity = 1024;
 
     private double _capacity = MaxCapacity;
 
     public ResourceKey Key { get; } = key;
 
-    /// <summary>The acquires that were passed on to the cluster and whose end is not known.</summary>
+    /// <summary>
+    /// The acquire requests that have left this queue for the cluster and whose result is not known yet.
+    /// </summary>
     public List<AcquireOperation> Acquires { get; } = [];
 
     public List<Holding> Holdings { get; } = [];
 
     public LinkedList<AcquireOperation> Waiting { get; } = new();
 
-    /// <summary>The tries whose result depends on one of <see cref="Acquires"/>. They block no waiter.</summary>
+    /// <summary>
+    /// The try-acquire requests whose result depends on a pending request in <see cref="Acquires"/>. They do not block
+    /// other waiters.
+    /// </summary>
     public LinkedList<AcquireOperation> Tries { get; } = new();
 
     /// <summary>
-    /// Whether another client waits behind this client's readers. New readers wait until the current readers or that
-    /// waiter have left. Otherwise, overlapping readers could pass a writer forever.
+    /// Whether another client is waiting for the lock while this client's readers hold it. New local readers then wait
+    /// until the current readers have finished or the other client stops waiting. Otherwise, overlapping readers could
+    /// starve a writer.
     /// </summary>
     public bool IsAwaited { get; set; }
 
@@ -34,7 +42,8 @@ internal sealed class LocalQueue(ResourceKey key)
     public bool IsLookedAt { get; set; }
 
     /// <summary>
-    /// The last arrival before the session was granted the lock. Readers up to this one enter together.
+    /// The sequence number of the last request that arrived before the session was granted the lock. Readers up to this
+    /// number can share the lock even if another client is waiting.
     /// </summary>
     public long LastArrivalBeforeGrant { get; set; }
 
@@ -45,15 +54,18 @@ internal sealed class LocalQueue(ResourceKey key)
     /// <summary>Whether a caller of this client holds the lock.</summary>
     public bool IsInUse => Holdings is not ([] or [{ Unused: not null }]);
 
-    /// <summary>Whether the occupants keep out every waiter that does not reenter the lock.</summary>
+    /// <summary>
+    /// Whether the client's current holders or pending requests for the lock block every local waiter that is not
+    /// reentering the lock.
+    /// </summary>
     public bool IsClosed => IsInUse ? !IsHeldShared : Acquires.Count > 0;
 
     public bool IsUpgrading =>
         Waiting.First is { Value.Upgrades: not null } || Acquires.Exists(acquire => acquire.Upgrades is not null);
 
     /// <summary>
-    /// Whether a caller is waiting for an upgrade. An upgrade that is being canceled does not count, because it blocks
-    /// only briefly.
+    /// Whether a caller is waiting to upgrade its read lock. An upgrade request that is being canceled does not count,
+    /// because it ends shortly.
     /// </summary>
     public bool IsUpgradeWanted =>
         Waiting.First is { Value.Upgrades: not null } || Acquires.Exists(acquire => acquire is { Upgrades: not null, Caller: not null });
@@ -63,14 +75,16 @@ internal sealed class LocalQueue(ResourceKey key)
     private bool HasCapacity => OccupantCount + 1 <= _capacity;
 
     /// <summary>
-    /// Returns whether the occupants let <paramref name="acquire"/> go to the cluster, regardless of other waiters.
+    /// Returns whether <paramref name="acquire"/> can be sent to the cluster, given this client's current holders and
+    /// pending requests for the resource. Requests that wait in this queue are not considered.
     /// </summary>
     public bool Admits(AcquireOperation acquire)
     {
         // Only the cluster knows whether permits are available.
         if (acquire.Request.IsCounted)
             return acquire.IsTrying || HasCapacity;
-        // The upgrade would also make the other local readers' grant exclusive, so it waits until they have left.
+        // This client's readers share one grant, which an upgrade would make exclusive for all of them. The upgrade
+        // therefore waits until the other local readers have finished.
         if (acquire.Upgrades is not null)
             return Acquires.Count == 0 && Holdings.Count == 1;
         if (!IsInUse)
@@ -81,29 +95,42 @@ internal sealed class LocalQueue(ResourceKey key)
             return acquire.Request.IsReentrant;
         if (acquire.Request is not { IsShared: true, IsUpgradeable: false })
             return false;
-        // The remote waiter may have left, so a try goes to the cluster. Overlapping tries would block that waiter.
+        // Even if another client was waiting, send a try-acquire request to the cluster, because that client might have
+        // stopped waiting. Send only one at a time, because overlapping requests would block that client.
         return acquire.Request.MayHoldAlready || (HasCapacity && (!IsAwaited || (acquire.IsTrying && Acquires.Count == 0)));
     }
 
-    /// <summary>Returns whether a try can pass a waiter because the two would share the lock.</summary>
+    /// <summary>
+    /// Returns whether a try-acquire request can pass a waiting request because the two would share the lock.
+    /// </summary>
     /// <remarks>
-    /// A waiter that is behind tries alone goes next. Otherwise, overlapping tries could pass it forever.
+    /// If only try-acquire requests are ahead of the waiting request, the waiting request goes next. Otherwise,
+    /// overlapping try-acquire requests could starve it.
     /// </remarks>
     public bool LetsJoin(AcquireOperation acquire, AcquireOperation waiter) =>
         acquire.IsTrying && CanJoin(acquire, waiter) && (IsInUse || Acquires.Exists(other => !other.IsTrying));
 
     /// <summary>
-    /// Returns whether a try fails regardless of how the cluster responds to the client's earlier acquires.
+    /// Returns whether an earlier request of this client conflicts with the try-acquire request
+    /// <paramref name="tried"/>, so that <paramref name="tried"/> fails regardless of how the cluster responds to the
+    /// earlier request.
     /// </summary>
     public bool HasRivalOf(AcquireOperation tried) => Acquires.Concat(Waiting).Any(other =>
         other.Caller is not null && !CanJoin(tried, other)
-        // A failed try shows only that a request which needs at least as much fails too.
+        // An earlier try-acquire request counts only if the new request needs at least the same access to the lock.
+        // Only then does the failure of the earlier request imply that the new one fails too.
         && (!other.IsTrying || (other.Request.Names.Count == 1 && (!tried.Request.IsShared || (tried.Request.IsUpgradeable && other.Request.IsShared)))));
 
-    /// <summary>The server rejected one of the acquires because of a limit, so only the other occupants fit.</summary>
+    /// <summary>
+    /// Lowers the number of requests that can use the resource concurrently, after the server rejected one because of a
+    /// limit. The new capacity is the number of the remaining holders and pending requests.
+    /// </summary>
     public void ReduceCapacity() => _capacity = Math.Clamp(OccupantCount - 1, 1, _capacity);
 
-    /// <summary>Counts a grant. The capacity grows by one after as many grants as fit at a time.</summary>
+    /// <summary>
+    /// Raises the number of requests that can use the resource concurrently, after a successful grant. With a capacity
+    /// of N, it takes N grants to raise the capacity by one.
+    /// </summary>
     public void GrowCapacity() => _capacity = Math.Min(_capacity + 1 / _capacity, MaxCapacity);
 
     public void Leave(Holding holding)

@@ -3,9 +3,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The client's queues, one for each resource that it holds or requests. A request for several locks waits in all of
-/// their queues and can be passed as at the server (rule 20). Invariant: apart from upgrades, at most
-/// <see cref="MachineOptions.OpenRequestsMax"/> acquires wait at the server, each in a wait slot.
+/// The client-side queues, one for each resource that the client holds or requests. A request for several locks waits
+/// in all of their queues, and other requests can pass it under the same rules as at the server (safety rule 20).
+/// Invariant: apart from upgrades, at most <see cref="MachineOptions.OpenRequestsMax"/> acquire requests wait at the
+/// server. Each of them occupies one wait slot.
 /// </summary>
 internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Callers callers, OpenOperations open)
 {
@@ -15,15 +16,19 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     private readonly LinkedList<AcquireOperation> _needSlot = new();
     private int _usedSlots;
 
-    /// <summary>The acquires that wait in the client, once for each queue that they are in.</summary>
+    /// <summary>
+    /// The acquire requests that are waiting in the client. A request appears once for each queue that it is in.
+    /// </summary>
     public IEnumerable<AcquireOperation> Waiting => _queues.Values.SelectMany(queue => queue.Waiting.Concat(queue.Tries));
 
-    /// <summary>The <see cref="LocalQueue.Tries"/> of all queues, in order of arrival.</summary>
+    /// <summary>
+    /// The undecided try-acquire requests (<see cref="LocalQueue.Tries"/>) of all queues, in order of arrival.
+    /// </summary>
     public LinkedList<AcquireOperation> Tries { get; } = new();
 
     public long LastArrival { get; private set; }
 
-    /// <summary>Whether any acquire is waiting, in the client or at the server.</summary>
+    /// <summary>Whether any acquire request is waiting, in the client or at the server.</summary>
     public bool IsAnybodyWaiting => _queues.Values.Any(queue => queue.Acquires.Count > 0 || queue.Waiting.Count > 0);
 
     public long NextArrival() => ++LastArrival;
@@ -41,7 +46,10 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         return queues;
     }
 
-    /// <summary>Queues the acquire in order of arrival, or at the head if it is an upgrade.</summary>
+    /// <summary>
+    /// Adds an acquire request to the queues of its resources in order of arrival. An upgrade request goes to the head
+    /// of the queue.
+    /// </summary>
     public void Enter(AcquireOperation acquire)
     {
         foreach (LocalQueue queue in acquire.Queues)
@@ -65,15 +73,19 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         open.Disarm(acquire);
     }
 
-    /// <summary>Returns whether the acquire can go to the cluster now. The acquire need not be queued.</summary>
+    /// <summary>
+    /// Returns whether an acquire request can be sent to the cluster now. The request does not have to be in a queue
+    /// yet.
+    /// </summary>
     public bool CanGo(AcquireOperation acquire) =>
         acquire.Queues.All(queue => queue.Admits(acquire))
         && (!NeedsSlot(acquire) || HasSlotFor(acquire) || (acquire.SlotPlace is null && !IsAdditionalWait(acquire)))
         && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
 
     /// <summary>
-    /// Returns whether the waiter requests several locks and does not reserve them now. The client cannot distinguish
-    /// its tasks, so every caller passes a waiter that is blocked by an earlier caller.
+    /// Returns whether other requests can pass <paramref name="waiter"/>, which is the case if it requests several
+    /// locks and is not currently reserving them. If an earlier caller of this client blocks the waiter, any caller can
+    /// pass it, because the client cannot identify which task a request comes from.
     /// </summary>
     public bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
         && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
@@ -81,7 +93,10 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
             || waiter.Queues.Any(queue => queue.Acquires.Exists(other => other.Arrival < waiter.Arrival)
                 || (queue.IsInUse && queue.Holdings.Exists(held => held.Arrival < waiter.Arrival))));
 
-    /// <summary>Removes and returns the first waiter of the queue that can go to the cluster now.</summary>
+    /// <summary>
+    /// Removes and returns the first waiting request in the queue that can be sent to the cluster now, or returns
+    /// <see langword="null"/> if there is none.
+    /// </summary>
     public AcquireOperation? TakeNext(LocalQueue queue)
     {
         for (LinkedListNode<AcquireOperation>? node = queue.Waiting.First; node is { Value: var next }; node = node.Next)
@@ -98,8 +113,8 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     }
 
     /// <summary>
-    /// Gives the acquire a wait slot, or makes it a probe if none is free. A free lock therefore never waits for a
-    /// slot.
+    /// Assigns the request one of the limited slots for waiting at the server. If no slot is free, the request is sent
+    /// as a single attempt without waiting, so that it still gets a lock that is available.
     /// </summary>
     public void TakeSlot(AcquireOperation acquire)
     {
@@ -125,7 +140,10 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         acquire.SlotPlace = null;
     }
 
-    /// <summary>Returns the next acquire that waits for a slot, if a slot is free.</summary>
+    /// <summary>
+    /// Returns the next request that needs a slot for waiting at the server, or <see langword="null"/> if there is no
+    /// such request or no free slot.
+    /// </summary>
     public AcquireOperation? TakeNextForSlot()
     {
         if (_usedSlots >= options.OpenRequestsMax || _needSlot.First is not { Value: var next })
@@ -135,9 +153,9 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     }
 
     /// <summary>
-    /// Queues a request for several locks that has left the server to let other callers pass. It goes to the end, and
-    /// the first request for a single lock goes to the head, where no other request for several locks can block it
-    /// again.
+    /// Requeues a request for several locks that was canceled at the server to let other callers pass. The request goes
+    /// to the end of each queue. The first request for a single lock moves to the head, so that no other request for
+    /// several locks can block it again.
     /// </summary>
     public void EnterAfterYield(AcquireOperation acquire)
     {
@@ -157,14 +175,15 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
 
     public void RemoveIfIdle(LocalQueue queue)
     {
-        // A late cancel response can refer to a queue that was already removed. The name might have a new queue by now.
+        // A late response to a cancel request can refer to a queue that was already removed. Do not remove a newer
+        // queue for the same resource.
         if (queue.IsIdle && _queues.GetValueOrDefault(queue.Key) == queue)
             _queues.Remove(queue.Key);
     }
 
     /// <summary>
-    /// Schedules a check of the remote waiter that local readers are yielding to. That waiter can leave the queue
-    /// without any notification.
+    /// Schedules a query that checks whether another client is still waiting for a lock, because this client's new
+    /// readers are delayed in its favor. The other client can stop waiting without this client being notified.
     /// </summary>
     public void LookForWaiters(IReadOnlyList<LocalQueue> queues)
     {
@@ -196,16 +215,19 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         return later is null ? waiting.AddLast(acquire) : waiting.AddBefore(later, acquire);
     }
 
-    // An upgrade never waits for a slot, because the acquires in the slots may wait for its read lock.
+    // An upgrade is exempt from the limit on requests that wait at the server, because those requests might be waiting
+    // for the upgrader's read lock.
     private static bool NeedsSlot(AcquireOperation acquire) => acquire is { IsTrying: false, Upgrades: null };
 
     private static bool IsAdditionalWait(AcquireOperation acquire) => acquire.Request.IsCounted && acquire.Queues[0].Acquires.Count > 0;
 
-    // Busy semaphores leave half of the slots to other resources.
+    // Additional requests for a semaphore that already has a pending request can use only half of the wait slots, which
+    // leaves the rest for other resources.
     private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.OpenRequestsMax / (IsAdditionalWait(acquire) ? 2 : 1);
 
     private bool PassesWaiters(LocalQueue queue, AcquireOperation acquire) =>
-        // The waiters may wait for the caller that upgrades or reenters.
+        // An upgrade or a reentry passes all waiters, because they might be waiting for the lock that its caller
+        // already holds.
         acquire.Upgrades is not null || (acquire.Request.IsReentrant && queue.Holdings.Count > 0)
         || acquire is { IsTrying: true, Request.IsCounted: true }
         || queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.LetsJoin(acquire, ahead));

@@ -1,14 +1,15 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The machine's time, as reported by its inputs. Invariant: the monotonic time never decreases, even if readings
-/// arrive out of order.
+/// The current time of the client's state machine, taken from the timestamps of its inputs. Invariant: the monotonic
+/// time never decreases, even if readings arrive out of order.
 /// </summary>
 internal sealed class MachineClock(MachineOptions options, ClientInstant now)
 {
     private TimeSpan _wallAhead;
 
-    // The time of the requested tick, and the time since which ticks have been punctual.
+    // The time for which the next timer tick was requested, and the last time that a tick was late, which indicates
+    // that the client was paused.
     private TimeSpan _tickDue = TimeSpan.MaxValue;
     private TimeSpan _inTimeSince = TimeSpan.MinValue;
 
@@ -16,7 +17,10 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
 
     public TimeSpan Monotonic => Now.Monotonic;
 
-    /// <summary>The time of the next wall clock check. Until then, only monotonic deadlines are checked.</summary>
+    /// <summary>
+    /// The time at which deadlines are next checked against the wall clock. Until then, they are checked only against
+    /// the monotonic clock.
+    /// </summary>
     public TimeSpan WallLookDue { get; private set; } = TimeSpan.MinValue;
 
     /// <summary>
@@ -39,9 +43,9 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
     public TimeSpan AskForTick(TimeSpan due) => _tickDue = due;
 
     /// <summary>
-    /// Decides whether to check deadlines against the wall clock, which can bring them forward. The check runs
-    /// periodically and whenever the two clocks diverge. Checking on every frame would be too expensive for a client
-    /// with thousands of leases.
+    /// Decides whether to check deadlines against the wall clock, on which they can expire earlier than on the
+    /// monotonic clock. The check runs periodically and whenever the two clocks diverge. Checking on every frame would
+    /// be too expensive for a client with thousands of leases.
     /// </summary>
     /// <returns>Whether to check now. If so, the next check is scheduled.</returns>
     public bool BeginWallLook()

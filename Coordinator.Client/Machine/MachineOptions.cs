@@ -15,7 +15,7 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
-    /// <summary>The group that all of this machine's requests are for.</summary>
+    /// <summary>The Raft group to which this state machine sends all of its requests.</summary>
     public int Group { get; init; }
 
     /// <summary>The number of groups in the cluster, or 0 to learn it from the first Welcome frame.</summary>
@@ -26,13 +26,22 @@ internal sealed record MachineOptions
     /// </summary>
     public bool IsSingleSession { get; init; }
 
-    /// <summary>Whether a busy client moves to the leader's server.</summary>
+    /// <summary>
+    /// Whether a busy client reconnects to the server that hosts the leader, so that its requests do not have to be
+    /// forwarded.
+    /// </summary>
     public bool FollowsLeader { get; init; }
 
-    /// <summary>The maximum number of unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
+    /// <summary>
+    /// The maximum number of items that a stream buffers for its consumer. Above this limit, the watch is suspended
+    /// until the consumer catches up.
+    /// </summary>
     public int StreamItemsMax { get; init; } = 4096;
 
-    /// <summary>The maximum size of the unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
+    /// <summary>
+    /// The maximum number of bytes that a stream buffers for its consumer. Above this limit, the watch is suspended
+    /// until the consumer catches up.
+    /// </summary>
     public long StreamBytesMax { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>The seed of the random jitter.</summary>
@@ -56,33 +65,42 @@ internal sealed record MachineOptions
     public TimeSpan ConnectMax(int rounds) =>
         Max(SilenceMax, ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
-    /// <summary>The interval between quorum checks for a client that only reads the server's local state.</summary>
+    /// <summary>
+    /// The interval at which the client checks that its server can reach a quorum, if the client otherwise only reads
+    /// that server's local state.
+    /// </summary>
     public static readonly TimeSpan QuorumAskedEvery = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// Returns how long a server can go without a response from a quorum before the client leaves it. The first pass
-    /// over the servers must finish within a session's lifetime. Later passes are slower, because reconnecting only
-    /// adds load if no server has a quorum.
+    /// Returns how long the client waits for a response that shows that its server can reach a quorum, before it
+    /// switches to another server. The client must be able to try every server once within a session's lifetime. After
+    /// that, it waits longer, because reconnecting only adds load if no server has a quorum.
     /// </summary>
     /// <param name="cutOffs">
-    /// The number of servers that were left for this reason since the last response from a quorum.
+    /// The number of servers that the client has left for this reason since the last response from a quorum.
     /// </param>
     public TimeSpan QuorumSilenceMax(int cutOffs)
     {
-        // One address can resolve to several servers.
+        // Assume at least three servers, because one address can resolve to several servers.
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
         return ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
 
-    /// <summary>A tick that is later than this shows that the client itself was paused.</summary>
+    /// <summary>
+    /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.
+    /// </summary>
     public TimeSpan LateMax => SilenceMax / 4;
 
     /// <summary>
-    /// The extra time that a server has to report the end of a wait before the client cancels the wait itself.
+    /// The extra time that a server has to report that an acquire request timed out, before the client cancels the
+    /// request itself.
     /// </summary>
     public TimeSpan WaitGrace => Min(SilenceMax, TimeSpan.FromMilliseconds(500));
 
-    /// <summary>The time that the cluster has to respond to a try, or to an acquire whose wait has ended.</summary>
+    /// <summary>
+    /// The time that the cluster has to respond to an acquire request that does not wait, or whose wait time has
+    /// elapsed.
+    /// </summary>
     public TimeSpan LastAnswerMax => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
 
     /// <summary>
@@ -91,7 +109,8 @@ internal sealed record MachineOptions
     public TimeSpan BackoffMax => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
 
     /// <summary>
-    /// The smallest divergence of the wall clock that counts as a jump. Less is negligible even for the shortest TTL.
+    /// The smallest change in the difference between the wall clock and the monotonic clock that counts as a clock
+    /// jump. A smaller change is negligible even for the shortest TTL.
     /// </summary>
     public static readonly TimeSpan WallJumpMin = TimeSpan.FromMilliseconds(1);
 
@@ -112,21 +131,25 @@ internal sealed record MachineOptions
     /// </summary>
     public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, AnswerMax);
 
-    /// <summary>The duration after which a wait is checked for a possible deadlock.</summary>
+    /// <summary>The time after which a waiting acquire request is checked for a possible deadlock.</summary>
     public TimeSpan LongWait { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The maximum time that a disposed client spends notifying the cluster.</summary>
+    /// <summary>
+    /// The maximum time that a disposed client spends closing its sessions and releasing its leases in the cluster.
+    /// </summary>
     public TimeSpan ShutdownMax => Min(RequestTimeout, TimeSpan.FromSeconds(2));
 
     /// <summary>
-    /// The interval at which readers that yield to another client's writer check whether that writer is still waiting.
+    /// The interval at which the client checks whether another client's writer is still waiting for a lock, while local
+    /// readers are delayed in favor of that writer.
     /// </summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
     public TimeSpan Validity(TimeSpan ttl) => ttl - ttl * DriftMarginRatio - DriftMargin;
 
     /// <summary>
-    /// Returns the <see cref="Validity"/> of a hold, which is zero if the hold is shorter than the drift margin.
+    /// Returns a maximum hold time minus the safety margin for clock drift, or zero if the hold time is shorter than
+    /// the margin.
     /// </summary>
     public TimeSpan HoldValidity(TimeSpan hold) => Max(Validity(hold), TimeSpan.Zero);
 

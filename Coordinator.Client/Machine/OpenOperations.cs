@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Tracks all operations without a final response. Operations that are ready to send are indexed by correlation ID, and
-/// commands that need a session wait in a queue. Each operation is resent until it is closed. Invariant: every frame is
-/// for the machine's own group.
+/// Tracks all operations that have no final response yet. Operations that are ready to send are indexed by correlation
+/// ID, and commands that need a session wait in a queue. Each operation is resent until it is closed. Invariant: every
+/// frame is addressed to the Raft group of this state machine.
 /// </summary>
 internal sealed class OpenOperations(
     MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link, QuorumWatch quorum, KnownCluster cluster)
@@ -71,7 +71,7 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Adds a command to a session. The command gets a request ID, and the bytes for that ID never change.
+    /// Adds a command to a session and assigns it a request ID. Every retry under that ID sends the same command.
     /// </summary>
     public void Add(CommandOperation operation, Session session)
     {
@@ -150,7 +150,9 @@ internal sealed class OpenOperations(
         link.Send(operation.Frame!);
     }
 
-    /// <summary>Sends the held operations whose barriers have been removed.</summary>
+    /// <summary>
+    /// Sends the operations that were delayed in the <see cref="SendQueue"/> and are no longer blocked by a barrier.
+    /// </summary>
     public void SendUnblocked()
     {
         while (_sendQueue.TakeNext() is { } operation)
@@ -160,21 +162,24 @@ internal sealed class OpenOperations(
         }
     }
 
-    /// <summary>Holds back later operations until <paramref name="owner"/> is closed or its barrier is removed.</summary>
+    /// <summary>
+    /// Delays operations that are added later until the operation <paramref name="owner"/> is closed or
+    /// <see cref="RemoveBarrier"/> is called for it.
+    /// </summary>
     public void AddBarrier(object owner) => _sendQueue.AddBarrier(owner);
 
     public bool IsHeld(Operation operation) => _sendQueue.IsHeld(operation);
 
     public void RemoveBarrier(object owner) => _sendQueue.Remove(owner);
 
-    /// <summary>Marks all operations as no longer in flight after the link has closed.</summary>
+    /// <summary>Marks all operations as no longer in flight after the connection has closed.</summary>
     public void OnLinkGone()
     {
         foreach (Operation operation in _open.Values)
             operation.IsOnWire = false;
     }
 
-    /// <summary>Resends all open operations on a new link.</summary>
+    /// <summary>Resends all open operations on a new connection.</summary>
     public void SendAgain()
     {
         foreach (Operation operation in InOrder())
@@ -198,7 +203,8 @@ internal sealed class OpenOperations(
         }
         else if (!operation.IsOnWire && clock.Monotonic >= operation.RetryAt)
         {
-            // No timer is needed without a link, because the next link starts by sending all open operations.
+            // If there is no connection, no new retry timer is needed, because all open operations are resent when the
+            // next connection opens.
             operation.RetryAt = TimeSpan.MaxValue;
             if (link.IsReady)
                 Send(operation);
@@ -214,8 +220,8 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Retries a command under a new request ID, because the log's result for the old ID is final but not the required
-    /// one.
+    /// Retries a command under a new request ID. A retry under the old ID would only return the stored result of the
+    /// failed attempt.
     /// </summary>
     public void Reissue(CommandOperation operation)
     {
@@ -232,7 +238,10 @@ internal sealed class OpenOperations(
         CloseInDoubt(operation);
     }
 
-    /// <summary>Closes an operation that has no result from the log. A copy may still be in transit, so a command is revoked.</summary>
+    /// <summary>
+    /// Closes an operation whose outcome is unknown. If it is a command that was sent, the command is also revoked,
+    /// because it might still be in transit.
+    /// </summary>
     public void CloseInDoubt(Operation operation)
     {
         Session? session = (operation as CommandOperation)?.Session;
@@ -241,7 +250,10 @@ internal sealed class OpenOperations(
             Revoke(session, slot.RequestId);
     }
 
-    /// <summary>Revokes a request, and holds back all later operations until the log has confirmed that (rule 30).</summary>
+    /// <summary>
+    /// Revokes a request so that it can no longer be applied. Later operations are delayed until the cluster has
+    /// confirmed the revocation (safety rule 30).
+    /// </summary>
     public void Revoke(Session session, long requestId)
     {
         RevokeOperation revoke = new(requestId) { Id = NewId() };
@@ -268,7 +280,7 @@ internal sealed class OpenOperations(
             link.Unexpect();
     }
 
-    /// <summary>Nothing more is sent or expected for this operation.</summary>
+    /// <summary>Removes an operation, so that it is never resent and any further response to it is ignored.</summary>
     public void Close(Operation operation)
     {
         _open.Remove(operation.Id);
@@ -303,15 +315,17 @@ internal sealed class OpenOperations(
         Dequeue(command);
         if (command.Session is not { } session)
             return;
-        // Keep the slot open while the acquire's cancel is open, because the cancel still needs the stored result.
+        // Do not acknowledge an acquire request's ID while its cancel request is open, because the cancel request still
+        // needs the result that the cluster stores for that ID.
         command.Slot!.IsClosed |= command is not AcquireOperation { IsResolved: true, Cancel: not null };
         command.Session = null;
         session.OpenOperations--;
     }
 
     /// <summary>
-    /// Prepares a stream for each send. It gets a new correlation ID, so that pages of an earlier send are ignored, and
-    /// it resumes after the last page. The caller must rearm the timer, because the timer order depends on the ID.
+    /// Prepares a stream request each time it is sent. The request gets a new correlation ID, so that responses to an
+    /// earlier send are ignored, and it resumes after the last events received. The caller must reset the stream's
+    /// timer, because timers are ordered by ID.
     /// </summary>
     private void Renew(StreamOperation stream)
     {

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request in progress. Invariant: its frame is created once per request ID and resent unchanged, except for the
-/// responses that it acknowledges. A resend is therefore always recognized as the same request (rule 14).
+/// A request in progress. Invariant: its frame is created once per request ID and resent unchanged, apart from the
+/// field that acknowledges earlier responses. The cluster therefore always recognizes a resend as the same request
+/// (safety rule 14).
 /// </summary>
 internal abstract class Operation : ITimed
 {
@@ -12,14 +13,15 @@ internal abstract class Operation : ITimed
     public long Id { get; set; }
 
     /// <summary>
-    /// The loop's object for the waiting caller, or <see langword="null"/> if the caller has been completed or the
-    /// operation is internal.
+    /// The object that identifies the waiting caller to the client loop, or <see langword="null"/> if the caller has
+    /// been completed or the operation is internal.
     /// </summary>
     public object? Caller { get; set; }
 
     /// <summary>
-    /// The scope that determines the group if the group count was unknown at submission, or <see langword="null"/> if
-    /// the operation is for this machine's group.
+    /// The resource names or keys that determine the operation's Raft group. It is set only if the number of groups was
+    /// unknown when the operation was submitted. If it is <see langword="null"/>, the operation is for this state
+    /// machine's group.
     /// </summary>
     public Scope? Scope { get; set; }
 
@@ -34,18 +36,20 @@ internal abstract class Operation : ITimed
     /// <summary>The number of times that the frame has been sent.</summary>
     public int Sends { get; set; }
 
-    /// <summary>The time at which the frame was first sent. A log entry can result from any send.</summary>
+    /// <summary>
+    /// The time at which the frame was first sent. The cluster might have executed the request at any time since then.
+    /// </summary>
     public ClientInstant? FirstSent { get; set; }
 
     /// <summary>
-    /// The time at which the frame was last sent. A response on a link always belongs to the last send.
+    /// The time at which the frame was last sent. A response on the current connection always belongs to that send.
     /// </summary>
     public ClientInstant LastSent { get; set; }
 
     /// <summary>The number of consecutive transient rejections.</summary>
     public int Failures { get; set; }
 
-    /// <summary>Whether the operation was sent on the current link and has no response yet.</summary>
+    /// <summary>Whether the operation was sent on the current connection and has no response yet.</summary>
     public bool IsOnWire { get; set; }
 
     /// <summary>
@@ -69,20 +73,26 @@ internal abstract class Operation : ITimed
     public int HeapIndex { get; set; } = -1;
 
     /// <summary>
-    /// Whether a prompt response is expected. It is <see langword="false"/> for operations such as waits and watches.
+    /// Whether a prompt response is expected. It is <see langword="false"/> for watches and for acquire requests that
+    /// wait for a lock.
     /// </summary>
     public virtual bool IsAnsweredSoon => true;
 
     /// <summary>
     /// Whether the operation is exempt from the limit on open requests. Releases are exempt because other callers wait
-    /// for them, and renewals because they cannot be delayed.
+    /// for them. Lease renewals are exempt because a delay could let the lease expire.
     /// </summary>
     public virtual bool IsAlwaysLetIn => false;
 
-    /// <summary>Whether the operation waits for the barriers in the <see cref="SendQueue"/>. Cancels and renewals do not.</summary>
+    /// <summary>
+    /// Whether the operation must wait while a barrier in the <see cref="SendQueue"/> blocks it. Cancel requests and
+    /// lease renewals are sent regardless of barriers.
+    /// </summary>
     public virtual bool IsOrdered => false;
 
-    /// <summary>The next time at which the operation needs attention.</summary>
+    /// <summary>
+    /// The next time at which one of the operation's timers expires, such as its retry delay or its timeout.
+    /// </summary>
     public virtual TimeSpan NextDue
     {
         get
@@ -102,7 +112,7 @@ internal sealed class QueryOperation(Query query) : Operation
     public bool IsProbe { get; init; }
 
     /// <summary>
-    /// Whether the query is the machine's own check that the server can reach a quorum. That check has a separate
+    /// Whether the query is the client's internal check that the server can reach a quorum. That check has a separate
     /// timeout.
     /// </summary>
     public bool IsQuestion { get; init; }
@@ -111,30 +121,32 @@ internal sealed class QueryOperation(Query query) : Operation
 
     public override bool IsAlwaysLetIn => IsProbe;
 
-    // A caller reads to learn the outcome of a write that it has given up, so that outcome must be final by then.
+    // A caller might read a key to learn whether an abandoned write was applied. A linearizable read must therefore
+    // wait until the outcome of that write is final.
     public override bool IsOrdered => Caller is not null && !Query.Serializable && !IsProbe;
 
     /// <summary>
-    /// For an internal query of a grant's remaining hold time, the preceding mark. Otherwise <see langword="null"/>.
+    /// The no-op command that preceded this query, if this is an internal query for a lock's remaining hold time.
+    /// Otherwise, <see langword="null"/>.
     /// </summary>
     public MarkOperation? Measures { get; init; }
 
     /// <summary>
-    /// For an internal query that diagnoses a long wait, the search that it belongs to. Otherwise
-    /// <see langword="null"/>.
+    /// The deadlock search that this internal query belongs to, or <see langword="null"/> if the query is not part of
+    /// such a search.
     /// </summary>
     public CycleSearch? Searches { get; init; }
 
     /// <summary>
-    /// For an internal query of whether remote waiters still exist, the affected queue. Otherwise
-    /// <see langword="null"/>.
+    /// The client-side queue of a lock, if this internal query checks whether other clients are still waiting for that
+    /// lock. Otherwise, <see langword="null"/>.
     /// </summary>
     public LocalQueue? LooksAt { get; init; }
 }
 
 /// <summary>
-/// A command that is written to the log within a session. Invariant: it has a session and a request ID exactly from its
-/// first send.
+/// A command that is written to the replicated log within a session. Invariant: the command is assigned its session and
+/// request ID when it is first sent, and not before.
 /// </summary>
 internal abstract class CommandOperation : Operation
 {
@@ -147,7 +159,7 @@ internal abstract class CommandOperation : Operation
 
     public override bool IsOrdered => this is WriteOperation or AcquireOperation or ReleaseOperation or HoldingOperation;
 
-    /// <summary>Creates a new command in which only the operation is set.</summary>
+    /// <summary>Creates the wire command for this operation, without the session ID and request ID.</summary>
     public abstract Command MakeCommand(TimeSpan now);
 }
 
@@ -157,7 +169,8 @@ internal sealed class WriteOperation(Command command) : CommandOperation
     public Command.OperationOneofCase Kind => command.OperationCase;
 
     /// <summary>
-    /// Whether the command can bind keys to its session or follow a job, both of which end with the session.
+    /// Whether the command can bind keys to its session or register the session for a job. Both last only as long as
+    /// the session.
     /// </summary>
     public bool BindsKeys { get; } = command.PutConfig is { BindSession: true } || command.PutJob is { Once: false }
         || (command.Transaction is { } transaction
@@ -167,8 +180,9 @@ internal sealed class WriteOperation(Command command) : CommandOperation
 }
 
 /// <summary>
-/// Releases one resource of a grant. It is retried until it is confirmed or its session ends. If it reports the result
-/// of a job run, it is retried until the session has ended in the log.
+/// Releases one resource of a grant. The request is retried until it is confirmed or its session ends. If it also
+/// reports the result of a job run, it is retried even after the client considers the session lost, until the cluster
+/// has ended the session.
 /// </summary>
 internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandOperation
 {
@@ -183,7 +197,8 @@ internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandO
 }
 
 /// <summary>
-/// An operation that only the holder of a grant can perform, which is a downgrade, proclaim or handover.
+/// An operation that only the holder of a lock or leadership can perform: downgrading the lock, publishing a new leader
+/// value, or handing over the leadership.
 /// </summary>
 internal sealed class HoldingOperation(Holding holding, Command command) : CommandOperation
 {
@@ -195,32 +210,35 @@ internal sealed class HoldingOperation(Holding holding, Command command) : Comma
 
     public override bool IsAlwaysLetIn => true;
 
-    // An upgrade can change the token between the caller's request and this call.
+    // Create a downgrade command only now, because an upgrade can change the fencing token after the caller has
+    // requested the downgrade.
     public override Command MakeCommand(TimeSpan now) => IsDowngrade ? new() { DowngradeLock = Holding.ToDowngradeLock() } : command.Clone();
 }
 
 /// <summary>
-/// A no-op log entry that provides a time reference. It cancels an already granted acquire without releasing it. The
-/// log time after this entry is an upper bound for the log time at its first send.
+/// A no-op command that advances the log time before the client reads a lock's remaining hold time. It is sent as a
+/// cancellation of the already granted acquire request, which does not release the lock. After it is applied, the log
+/// time is at least as late as it was when the command was first sent.
 /// </summary>
 internal sealed class MarkOperation(Holding holding) : CommandOperation
 {
-    /// <summary>The grant whose remaining time is read afterward.</summary>
+    /// <summary>The lock whose remaining hold time is read after this command.</summary>
     public Holding Holding { get; } = holding;
 
     public override Command MakeCommand(TimeSpan now) => new() { CancelWait = new CancelWait { RequestId = Holding.RequestId } };
 }
 
 /// <summary>
-/// Cancels the wait of an acquire. It is retried until it is confirmed or the session ends (rule 16).
+/// Cancels a waiting acquire request. The cancellation is retried until it is confirmed or the session ends (safety
+/// rule 16).
 /// </summary>
 internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGranted) : CommandOperation
 {
     public AcquireOperation Acquire { get; } = acquire;
 
     /// <summary>
-    /// Whether to release a grant that preceded the cancel, because the caller has left. Otherwise the grant is
-    /// returned to the caller.
+    /// Whether to release the lock if it was granted before the cancellation arrived. This is set when the caller has
+    /// stopped waiting. Otherwise, the lock is returned to the caller.
     /// </summary>
     public bool ReleaseIfGranted { get; } = releaseIfGranted;
 
@@ -231,9 +249,9 @@ internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGr
 }
 
 /// <summary>
-/// Finalizes the outcome of a request that the client has abandoned (rule 30). If the request has not reached the log,
-/// its ID is consumed and a late copy is rejected. If it is an acquire that was granted, the grant is released as
-/// unused.
+/// Finalizes the outcome of a request that the client has abandoned (safety rule 30). If the request has not reached
+/// the log, its ID is marked as used, so that a late copy is rejected. If it is an acquire request that was granted,
+/// the lock is released as unused.
 /// </summary>
 internal sealed class RevokeOperation(long requestId) : CommandOperation
 {

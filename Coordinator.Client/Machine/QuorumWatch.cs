@@ -4,14 +4,14 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Detects a server that cannot reach a quorum. A partitioned server continues to respond with rejections and
-/// increasingly stale data. The client therefore leaves a server if keep-alives and dedicated quorum checks get no
-/// response from a quorum for too long, regardless of other responses.
+/// Detects that the connected server cannot reach a quorum. A partitioned server continues to respond, but only with
+/// rejections and increasingly stale data. Keep-alives and dedicated quorum checks both need a quorum. If neither
+/// succeeds for too long, the client switches to another server, regardless of other responses.
 /// </summary>
 internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Backoff backoff, Link link, SessionList sessions)
 {
-    // The time of the first keep-alive or quorum check since the last response from a quorum (null if none was sent),
-    // and the timeout for it.
+    // The time at which the client started to wait for a response that needs a quorum (null if it is not waiting for
+    // one), and how long it waits for that response.
     private TimeSpan? _awaitedSince;
     private TimeSpan _patience;
 
@@ -29,8 +29,8 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
             if (!link.IsReady || _awaitedSince is not { } since)
                 return TimeSpan.MaxValue;
             TimeSpan end = since + _patience;
-            // A large response is still arriving, and other responses are queued behind it. A live session cannot wait
-            // for it as long as a read can.
+            // Extend the timeout if a large response is still arriving, because other responses are queued behind it.
+            // The extension is shorter while a session is alive, so that the session does not expire.
             if (link.PartAt is { } partAt)
             {
                 TimeSpan longest = sessions.IsAnyAlive ? 2 * _patience : options.RequestTimeout;
@@ -49,9 +49,9 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         _questionAt = link.CutOffs == 0 ? TimeSpan.MaxValue : clock.Monotonic;
     }
 
-    /// <summary>Stops monitoring the current link.</summary>
+    /// <summary>Stops monitoring the current connection.</summary>
     /// <returns>
-    /// The open quorum check, if any. The caller must close it, or it would make an otherwise idle client reconnect.
+    /// The pending quorum check, if any. The caller must close it, or it would make an otherwise idle client reconnect.
     /// </returns>
     public QueryOperation? End()
     {
@@ -77,7 +77,8 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     /// <summary>Handles the rejection of a keep-alive or a quorum check.</summary>
     public void OnRefused(ErrorCode code)
     {
-        // A leader exists but is overloaded. Connecting to other servers would add to its load.
+        // An Overloaded error shows that a leader exists, so treat it as a response from a quorum. Switching to another
+        // server would only add to the leader's load.
         if (code == ErrorCode.Overloaded)
             OnHeard();
     }
@@ -108,8 +109,8 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
 
     /// <summary>Records the response to a quorum check.</summary>
     /// <param name="hasStreams">
-    /// Whether streams are open. Streams expose the server's local state continuously, whereas each read reports
-    /// itself.
+    /// Whether any watch is open. An open watch depends on the server's local state continuously, so periodic quorum
+    /// checks must continue. A single read schedules its own check.
     /// </param>
     public void OnQuestionAnswered(bool hasStreams)
     {
@@ -119,7 +120,7 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
 
     /// <summary>Checks whether the server has gone too long without a quorum.</summary>
     /// <returns>
-    /// The reason to drop the link, or <see langword="null"/> if the server appears to have a quorum.
+    /// The reason to close the connection, or <see langword="null"/> if the server appears to have a quorum.
     /// </returns>
     public string? FindSilence()
     {

@@ -1,6 +1,6 @@
 namespace Coordinator.Client.Machine;
 
-/// <summary>A request id that a session has assigned to an operation.</summary>
+/// <summary>A request ID that a session has assigned to an operation.</summary>
 internal sealed class RequestSlot(long requestId, CommandOperation operation)
 {
     public long RequestId { get; } = requestId;
@@ -12,18 +12,21 @@ internal sealed class RequestSlot(long requestId, CommandOperation operation)
 }
 
 /// <summary>
-/// The request ids of one session whose results the cluster must still store (rule 14). Invariants: ids count up from 1
-/// and are never reused, and every id below <see cref="AnsweredBelow"/> is closed.
+/// Tracks the request IDs of one session whose results the cluster must still store, so that retries return the same
+/// result (safety rule 14). Invariants: IDs count up from 1 and are never reused, and every ID below
+/// <see cref="AnsweredBelow"/> is closed.
 /// </summary>
 /// <remarks>
-/// An acquire can wait for days, so it does not keep its place in the window. Its slot closes as soon as the cluster
-/// has responded to a later request, and the acquire is then <see cref="AcquireOperation.IsDetached">detached</see>.
-/// Detaching is safe even if the acquire has not reached the log yet: the cluster rejects it as stale, and the client
-/// confirms with a cancel that nothing is held before it acquires again (rule 16).
+/// An acquire request can wait for days, so it does not keep its place in the window. Its slot closes as soon as the
+/// cluster has responded to a later request, and the acquire request is then
+/// <see cref="AcquireOperation.IsDetached">detached</see>. Detaching is safe even if the request has not reached the
+/// log yet. In that case, the cluster rejects it as stale, and the client sends a cancellation to confirm that nothing
+/// is held before it acquires again (safety rule 16).
 /// </remarks>
 internal sealed class RequestWindow
 {
-    // The cluster stores 1,024 results for a session. The remainder is reserved for requests that never wait for room.
+    // The cluster stores up to 1,024 results per session. The 64 results above this window size are reserved for
+    // requests that are sent even if the window is full, such as releases.
     private const int MaxSize = 960;
 
     private readonly Queue<RequestSlot> _slots = new();
@@ -32,7 +35,10 @@ internal sealed class RequestWindow
 
     public bool HasRoom => _nextId - AnsweredBelow < MaxSize;
 
-    /// <summary>The lowest id whose result the client may still request.</summary>
+    /// <summary>
+    /// The lowest request ID whose result the client might still need. The cluster can discard the results of all lower
+    /// IDs.
+    /// </summary>
     public long AnsweredBelow
     {
         get
@@ -53,7 +59,8 @@ internal sealed class RequestWindow
     /// <summary>Records that the request has reached the log.</summary>
     public void OnAnswered(RequestSlot slot) => _highestAnsweredId = Math.Max(_highestAnsweredId, slot.RequestId);
 
-    // A window that is full of waits gets no response to a later request, so it detaches them without one.
+    // A waiting acquire request leaves the window when a later request has a response. It also leaves when the window
+    // is full, because a window that contains only waiting requests would never get such a response.
     private bool CanDetach(RequestSlot slot) =>
         slot.Operation is AcquireOperation { IsTry: false, IsOnWire: true, Cancel: null }
         && (slot.RequestId < _highestAnsweredId || _nextId - slot.RequestId >= MaxSize);

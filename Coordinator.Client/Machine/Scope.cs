@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The names, prefixes or explicit group number that determine a request's group. The code that creates a scope must
-/// validate the names.
+/// The resource names, key prefixes or explicit group number that determine which Raft group handles a request. The
+/// code that creates a scope must validate the names.
 /// </summary>
 internal readonly record struct Scope
 {

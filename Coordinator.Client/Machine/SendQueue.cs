@@ -1,22 +1,26 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Holds new operations back until earlier ones are settled. Invariant: an operation that is added after a barrier is
-/// not sent before that barrier is removed, and held operations are sent in the order in which they were added.
+/// Delays new operations until specific earlier operations, called barriers, have finished. Invariant: an operation
+/// that is added after a barrier is not sent before that barrier is removed, and delayed operations are sent in the
+/// order in which they were added.
 /// </summary>
 /// <remarks>
-/// A connection alone does not order requests: bytes of a closed connection can arrive late, and a rejected request is
-/// sent again after its successors. The queue is empty in normal operation.
+/// A connection alone does not order requests. Bytes of a closed connection can arrive late, and a rejected request is
+/// resent after the requests that followed it. The queue is empty in normal operation.
 /// </remarks>
 internal sealed class SendQueue
 {
     private readonly LinkedList<Entry> _entries = new();
     private readonly Dictionary<Entry, LinkedListNode<Entry>> _nodes = [];
 
-    /// <summary>Holds back all later operations until <paramref name="owner"/> is removed.</summary>
+    /// <summary>
+    /// Adds a barrier that delays all later operations until <see cref="Remove(object)"/> is called for
+    /// <paramref name="owner"/>.
+    /// </summary>
     public void AddBarrier(object owner) => Add(new Entry(owner, IsBarrier: true));
 
-    /// <summary>Holds <paramref name="operation"/> back if it has to wait for a barrier.</summary>
+    /// <summary>Queues <paramref name="operation"/> for later sending if it has to wait for a barrier.</summary>
     public void HoldIfBlocked(Operation operation)
     {
         if (_entries.Count > 0 && operation.IsOrdered)
@@ -25,7 +29,9 @@ internal sealed class SendQueue
 
     public bool IsHeld(Operation operation) => _entries.Count > 0 && _nodes.ContainsKey(new Entry(operation, IsBarrier: false));
 
-    /// <summary>Removes and returns the first held operation, or returns null if there is none or a barrier precedes it.</summary>
+    /// <summary>
+    /// Removes and returns the first delayed operation, or returns null if there is none or a barrier precedes it.
+    /// </summary>
     public Operation? TakeNext()
     {
         if (_entries.First is not { Value: { IsBarrier: false } first })
@@ -34,7 +40,10 @@ internal sealed class SendQueue
         return (Operation)first.Owner;
     }
 
-    /// <summary>Removes <paramref name="owner"/> both as a barrier and as a held operation.</summary>
+    /// <summary>
+    /// Removes the barrier that belongs to <paramref name="owner"/>. If <paramref name="owner"/> is itself a delayed
+    /// operation, it is also removed from the queue.
+    /// </summary>
     public void Remove(object owner)
     {
         if (_entries.Count == 0)

@@ -4,13 +4,18 @@ namespace Coordinator.Client.Machine;
 
 internal enum SessionPhase
 {
-    /// <summary>The create request is pending. Its nonce makes retries safe.</summary>
+    /// <summary>
+    /// The request that creates the session is pending. The request contains a nonce, which makes retries safe.
+    /// </summary>
     Opening,
 
     /// <summary>The session accepts new requests.</summary>
     Open,
 
-    /// <summary>The session is kept alive only for its remaining grants, waits and bound keys.</summary>
+    /// <summary>
+    /// The session has been replaced by a newer one. It is kept alive only for its remaining locks, waiting requests
+    /// and bound keys.
+    /// </summary>
     Draining,
 
     /// <summary>The session was lost or ended. This phase is final.</summary>
@@ -21,7 +26,7 @@ internal enum SessionPhase
 internal sealed class Session(byte[] nonce, long correlationId)
 {
     /// <summary>The error message for requests that needed the lost session.</summary>
-    public const string LossText = "The session was lost, together with all of its grants.";
+    public const string LossText = "The session was lost, together with all locks and other resources that it held.";
 
     public long Id { get; set; }
 
@@ -31,12 +36,13 @@ internal sealed class Session(byte[] nonce, long correlationId)
 
     public RequestWindow Window { get; } = new();
 
-    /// <summary>The correlation ID of the create request.</summary>
+    /// <summary>The correlation ID of the request that creates the session.</summary>
     public long CorrelationId { get; } = correlationId;
 
     /// <summary>
-    /// The time at which the create request was first sent, or <see langword="null"/> before that. The lifetime is
-    /// measured from this time, because a response can belong to the first attempt.
+    /// The time at which the request that creates the session was first sent, or <see langword="null"/> if it has not
+    /// been sent. The session's lifetime is measured from this time, because the first attempt might be the one that
+    /// created the session.
     /// </summary>
     public ClientInstant? FirstSent { get; set; }
 
@@ -55,8 +61,8 @@ internal sealed class Session(byte[] nonce, long correlationId)
     public LinkedList<Holding> Holdings { get; } = new();
 
     /// <summary>
-    /// Whether the session might have bound keys or followed jobs. Those must last as long as the client, so the
-    /// session must too.
+    /// Whether keys might be bound to the session or jobs might be registered in it. Both must last as long as the
+    /// client, so the session must stay open.
     /// </summary>
     public bool HasKeys { get; set; }
 
@@ -68,20 +74,24 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// <summary>The number of the session's operations that have no response yet.</summary>
     public int OpenOperations { get; set; }
 
-    /// <summary>The stream that reports revoked grants and release requests. It starts with the first grant.</summary>
+    /// <summary>
+    /// The stream through which the server reports forced releases and release requests for this session's locks. It
+    /// starts when the session acquires its first lock.
+    /// </summary>
     public SessionStream? Observer { get; set; }
 
     /// <summary>Whether the cluster has temporarily rejected the <see cref="Observer"/> stream.</summary>
     public bool IsUnobserved { get; set; }
 
     /// <summary>
-    /// The latest list of grants from the observer and its log index, or <see langword="null"/> if no list has arrived.
+    /// The server's latest list of this session's locks, with the log index that the list reflects. It is
+    /// <see langword="null"/> until the <see cref="Observer"/> stream delivers a list.
     /// </summary>
     public (long Index, ILookup<ResourceKey, SessionHolding> Holdings)? Told { get; set; }
 
     /// <summary>
-    /// The monitor of this session's deadline. It is opaque to the machine, and only the client's threads know its
-    /// type.
+    /// The <c>LossMonitor</c> that watches this session's deadline. It is typed as <c>object</c> because the state
+    /// machine never uses it.
     /// </summary>
     public object? Monitor { get; set; }
 
@@ -93,7 +103,10 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// </summary>
     public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, HasKeys: false };
 
-    /// <summary>Whether a keep-alive is needed now, because the clocks diverged after the last one was sent.</summary>
+    /// <summary>
+    /// Whether a keep-alive must be sent now, because a wall clock jump was detected after the last keep-alive was
+    /// sent.
+    /// </summary>
     public bool IsAskedAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;
 
     public Command MakeCreate(string metadata) => new()

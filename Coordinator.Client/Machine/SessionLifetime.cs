@@ -1,20 +1,22 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The period in which a session, lease or grant is guaranteed to be valid (rule 13). This class is thread-safe.
+/// The period in which a session, lease or lock is guaranteed to be valid (safety rule 13). This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// The period lasts for <paramref name="validity"/>, which is the TTL minus the drift margin. It starts when the
 /// confirmed request was sent, not when the response arrived, because the cluster can have processed the request at any
-/// time after it was sent. If only the wall clock shows that the period has ended, either that clock was set or the
-/// machine was paused with its other clocks. The client cannot distinguish these cases, so it checks with the cluster.
+/// time after it was sent. If only the wall clock shows that the period has ended, either the wall clock was set
+/// forward or the machine was paused and its monotonic clock stopped. The client cannot distinguish these cases, so it
+/// checks with the cluster.
 /// </remarks>
 /// <param name="answerMax">
-/// The time that the cluster has to respond, measured from when the jump was first observed.
+/// The time that the cluster has to respond to that check, measured from when the clock jump was first observed.
 /// </param>
 internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan answerMax)
 {
-    // A difference of less than 1/JumpParts of the validity is attributed to clock drift.
+    // If the wall clock is ahead of the monotonic clock by less than 1/JumpParts of the validity period, the difference
+    // counts as clock drift and not as a jump.
     private const int JumpParts = 100;
     private long _jumpSeenAt = TimeSpan.MinValue.Ticks;
 
@@ -28,10 +30,12 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// </summary>
     public TimeSpan JumpSeenAt => new(Interlocked.Read(ref _jumpSeenAt));
 
-    /// <summary>Returns the time for which validity is still guaranteed.</summary>
+    /// <summary>Returns how much longer the session, lease or lock is guaranteed to be valid.</summary>
     public TimeSpan Remaining(ClientInstant now) => validity - now.Since(start);
 
-    /// <summary>Returns the time until the subject must be considered lost if no further response arrives.</summary>
+    /// <summary>
+    /// Returns the time until the session, lease or lock must be considered lost if no further response arrives.
+    /// </summary>
     public TimeSpan LossDueIn(ClientInstant now)
     {
         TimeSpan remaining = Remaining(now);
@@ -45,12 +49,15 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
 
     public bool IsOver(ClientInstant now) => LossDueIn(now) <= TimeSpan.Zero;
 
-    /// <summary>Returns whether the subject might have expired, which only the cluster can confirm.</summary>
+    /// <summary>
+    /// Returns whether the deadline has passed only on the wall clock, so that the cluster must confirm whether the
+    /// session, lease or lock is still valid.
+    /// </summary>
     public bool IsInDoubt(ClientInstant now) => Remaining(now) <= TimeSpan.Zero && !IsOver(now);
 
     /// <summary>
-    /// Returns a lifetime that starts at a later send. A request that was sent before a clock jump does not resolve
-    /// that jump.
+    /// Returns a new lifetime that starts at <paramref name="sent"/>, the time at which a confirmed renewal was sent.
+    /// If the renewal was sent before a wall clock jump, the new lifetime still records that jump.
     /// </summary>
     public SessionLifetime RenewedAt(ClientInstant sent, TimeSpan newValidity) => new(sent, newValidity, answerMax)
     {
@@ -58,8 +65,8 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     };
 
     /// <summary>
-    /// Describes the jump of the wall clock if the monotonic deadline has not passed. Otherwise returns
-    /// <see langword="null"/>.
+    /// Returns a message that describes a forward jump of the wall clock. Returns <see langword="null"/> if there was
+    /// no jump or the deadline has also passed on the monotonic clock.
     /// </summary>
     public string? DescribeJump(ClientInstant now) => now.Monotonic - start.Monotonic >= validity || !SeesJump(now)
         ? null

@@ -11,7 +11,7 @@ internal sealed class SessionList(MachineOptions options)
     /// <summary>The session that new requests use, or <see langword="null"/> if there is none.</summary>
     public Session? Current { get; private set; }
 
-    /// <summary>Whether a single-session client has lost its session.</summary>
+    /// <summary>Whether the client is limited to a single session and has lost that session.</summary>
     public bool IsOnlyOneLost { get; private set; }
 
     public bool IsAnyAlive => _sessions.Exists(session => session.IsAlive);
@@ -36,7 +36,9 @@ internal sealed class SessionList(MachineOptions options)
         return Current;
     }
 
-    /// <summary>Stops using the current session for new requests. Its grants and waits remain in it.</summary>
+    /// <summary>
+    /// Stops using the current session for new requests. The session keeps its locks and its waiting requests.
+    /// </summary>
     public void DrainCurrent()
     {
         Current!.Phase = SessionPhase.Draining;
@@ -44,8 +46,8 @@ internal sealed class SessionList(MachineOptions options)
     }
 
     /// <summary>
-    /// Makes the latest draining session current again. A full session can still serve every request except another
-    /// grant.
+    /// Makes the most recently replaced session current again, after a new session could not be opened. A session that
+    /// has reached its limit on locks can still serve every request except acquiring another lock.
     /// </summary>
     /// <returns>Whether such a session exists.</returns>
     public bool ReturnToFormer()

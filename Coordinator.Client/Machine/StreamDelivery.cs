@@ -31,7 +31,8 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     {
         stream.WaitingItems -= items;
         stream.WaitingBytes -= bytes;
-        // Resume only well below the limit, because each resume makes the server search its history.
+        // Resume the watch only when the buffer is well below its limit, because each resume makes the server search
+        // its history.
         if (stream.IsPaused && stream.WaitingItems <= options.StreamItemsMax / 4
             && stream.WaitingBytes <= options.StreamBytesMax / 4)
         {
@@ -40,7 +41,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
         }
     }
 
-    /// <summary>Ends a stream whose consumer has left.</summary>
+    /// <summary>Ends a stream whose consumer has stopped reading it.</summary>
     public void Withdraw(StreamOperation stream)
     {
         if (stream.IsPaused)
@@ -50,8 +51,9 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     }
 
     /// <summary>
-    /// Ends all streams that have a position, because a different cluster is responding. The changes between that
-    /// position and the start of the new cluster are unknown, so consumers must read the data again.
+    /// Ends all watches that resume from a revision, because the client is now connected to a different cluster. The
+    /// changes between that revision and the new cluster's state are unknown, so the consumers must read the data
+    /// again.
     /// </summary>
     public void EndForeign()
     {

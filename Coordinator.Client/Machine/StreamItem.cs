@@ -18,9 +18,10 @@ internal abstract record StreamItem(long Bytes)
 
     public sealed record Session(SessionNotices Notices) : StreamItem(OverheadBytes + Notices.CalculateSize());
 
-    /// <summary>Changes to the jobs that a session follows.</summary>
+    /// <summary>Changes to the jobs that a session has registered.</summary>
     /// <param name="Lost">
-    /// The names of the jobs that the session no longer follows, because its owner is no longer allowed to run them.
+    /// The names of the jobs that are no longer registered for the session, because its owner is no longer allowed to
+    /// run them.
     /// </param>
     public sealed record Jobs(IReadOnlyList<JobInfo> Changed, IReadOnlyList<string> Lost)
         : StreamItem(OverheadBytes + Changed.Sum(job => job.CalculateSize()) + Lost.Sum(name => OverheadBytes + (2 * name.Length)));

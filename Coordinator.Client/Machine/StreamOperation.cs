@@ -3,15 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A subscription that continues until its caller leaves or the cluster ends it. Invariant: each delivered item
-/// advances the position, and every new connection resumes from there, so no item is lost or duplicated.
+/// A subscription, such as a watch, that continues until its caller stops it or the cluster ends it. Invariant: each
+/// delivered item advances the stream's position, and every new connection resumes from that position, so no item is
+/// lost or duplicated.
 /// </summary>
 internal abstract class StreamOperation : Operation
 {
     /// <summary>Always <see langword="false"/>, because a watch can be idle for days.</summary>
     public override bool IsAnsweredSoon => false;
 
-    /// <summary>Whether the cluster has sent at least one page.</summary>
+    /// <summary>Whether the cluster has sent at least one successful response for this stream.</summary>
     public bool HasBegun { get; set; }
 
     /// <summary>The number of delivered items that the consumer has not taken yet.</summary>
@@ -23,7 +24,10 @@ internal abstract class StreamOperation : Operation
     /// <summary>Whether the stream is suspended until the consumer catches up.</summary>
     public bool IsPaused { get; set; }
 
-    /// <summary>Whether the stream has a position, which would be meaningless in another cluster.</summary>
+    /// <summary>
+    /// Whether the stream resumes from a position, such as a revision. Such a position is meaningless in another
+    /// cluster.
+    /// </summary>
     public virtual bool HasPosition => false;
 
     /// <summary>
@@ -32,11 +36,13 @@ internal abstract class StreamOperation : Operation
     /// </summary>
     public abstract Watch Resume();
 
-    /// <summary>Returns the new items of a successful page in order, and advances the position past them.</summary>
+    /// <summary>
+    /// Returns the new items from a batch of watch events in order, and advances the stream's position past them.
+    /// </summary>
     public abstract IReadOnlyList<StreamItem> Take(WatchPage page);
 }
 
-/// <summary>Streams the leader of an election whenever the leader changes or proclaims a value.</summary>
+/// <summary>Streams the leader of an election whenever the leader changes or publishes a new value.</summary>
 internal sealed class ElectionStream(string name) : StreamOperation
 {
     private ElectionState? _seen;
@@ -54,16 +60,16 @@ internal sealed class ElectionStream(string name) : StreamOperation
 }
 
 /// <summary>
-/// Streams all grants of a session whenever one ends or its release is requested. The server resends the list on each
-/// new connection, because the list is small and lets the client verify its own state.
+/// Streams the list of all locks that a session holds, whenever one of them is revoked or its release is requested. The
+/// server resends the list on each new connection, because the list is small and lets the client verify its own state.
 /// </summary>
 internal sealed class SessionStream(long sessionId) : StreamOperation
 {
     private long _notice;
 
     /// <summary>
-    /// The session whose grants the machine compares with each list, or <see langword="null"/> if the stream has an
-    /// external consumer.
+    /// The session whose locks the state machine compares with each received list, or <see langword="null"/> if the
+    /// lists are delivered to a caller instead.
     /// </summary>
     public Session? Session { get; init; }
 
@@ -78,7 +84,7 @@ internal sealed class SessionStream(long sessionId) : StreamOperation
     }
 }
 
-/// <summary>Streams the jobs that a session follows whenever one of them changes.</summary>
+/// <summary>Streams the jobs that a session has registered, whenever one of them changes.</summary>
 internal sealed class JobStream(long sessionId) : StreamOperation
 {
     private long _seen;

@@ -1,14 +1,15 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The cached locks that the session still holds after their handles were released. Invariant: their number is bounded.
-/// The bound shrinks when the cluster has no capacity for more grants and recovers over time.
+/// The cached locks that the client still holds after their handles were released. Invariant: the size of the cache is
+/// limited. The limit is lowered when the cluster rejects a request because the client holds too many locks, and it
+/// recovers over time.
 /// </summary>
 internal sealed class UnusedHoldings(MachineClock clock)
 {
     private const int CountMax = 256;
 
-    // After a rejection, the bound grows by one for each such interval without another rejection.
+    // After the cache size limit was lowered, it grows by one each time this interval passes without another rejection.
     private static readonly TimeSpan RoomGrowsAfter = TimeSpan.FromSeconds(10);
 
     // Ordered from least to most recently released.
@@ -16,14 +17,16 @@ internal sealed class UnusedHoldings(MachineClock clock)
     private int _maxThen = CountMax;
 
     /// <summary>
-    /// The time at which locks were last released to free capacity, or <see cref="TimeSpan.MinValue"/> if that never
-    /// happened.
+    /// The time at which the cached locks were last released because the client held too many locks, or
+    /// <see cref="TimeSpan.MinValue"/> if that never happened.
     /// </summary>
     public TimeSpan RoomMadeAt { get; private set; } = TimeSpan.MinValue;
 
     public bool HasRoom => Max > 0;
 
-    /// <summary>The oldest cached lock if the cache exceeds its bound, or <see langword="null"/> otherwise.</summary>
+    /// <summary>
+    /// The oldest cached lock if the cache exceeds its size limit, or <see langword="null"/> otherwise.
+    /// </summary>
     public Holding? Surplus => _holdings.Count > Max ? _holdings.First!.Value : null;
 
     private int Max => RoomMadeAt == TimeSpan.MinValue
@@ -41,7 +44,7 @@ internal sealed class UnusedHoldings(MachineClock clock)
         holding.Unused = null;
     }
 
-    /// <summary>Temporarily lowers the bound.</summary>
+    /// <summary>Temporarily lowers the cache size limit to half of the current size.</summary>
     /// <returns>All cached locks, which the caller must release.</returns>
     public Holding[] MakeRoom()
     {

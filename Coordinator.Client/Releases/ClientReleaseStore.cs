@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>A rollout store that uses a client's connection and identity.</summary>
+/// <summary>
+/// An <see cref="IReleaseStore"/> that performs the operations of a settings rollout with a client's connection and
+/// identity.
+/// </summary>
 internal sealed class ClientReleaseStore(CoordinatorConfiguration configuration) : IReleaseStore
 {
     public string Name => configuration.ClientName;

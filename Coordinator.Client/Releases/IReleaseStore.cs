@@ -3,12 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// The cluster operations that a rollout needs, performed with the permissions of its initiator. It is implemented by a
-/// client connection and by a server that handles an HTTP request.
+/// The cluster operations that a rollout of settings needs. They are performed with the permissions of the caller that
+/// started the rollout. One implementation uses a client connection, and another runs in a server that handles an HTTP
+/// request.
 /// </summary>
 internal interface IReleaseStore
 {
-    /// <summary>The display name of the initiator.</summary>
+    /// <summary>The display name of the caller that performs the rollout.</summary>
     string Name { get; }
 
     Task<int> CountGroupsAsync(CancellationToken cancellationToken);

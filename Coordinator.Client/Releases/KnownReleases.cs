@@ -14,12 +14,13 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     private long _revision;
 
     /// <summary>
-    /// The rollouts that are active for any label, which are saved for a startup without the cluster.
+    /// The stored entries of the rollouts that are active for any label. They are saved locally, so that an instance
+    /// can start while the cluster is unavailable.
     /// </summary>
     public IEnumerable<ConfigEntry> Entries => _releases.Values.Where(one => one.Release.State == ReleaseState.Out)
         .Select(one => one.Entry).OrderBy(entry => entry.Key, StringComparer.Ordinal);
 
-    /// <summary>The drafts that this instance must validate.</summary>
+    /// <summary>The proposed rollouts (drafts) that this application instance must validate.</summary>
     public IEnumerable<StoredRelease> Drafts => _releases.Values.Select(one => one.Release).Where(release => release.State == ReleaseState.Checking);
 
     /// <summary>
@@ -28,29 +29,30 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     public long LastPublished => _releases.Values.Where(one => one.Release.State == ReleaseState.Published).Select(one => one.Entry.ModifyRevision).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// Returns whether a rollout that is active for this instance might have ended before the settings' revision.
-    /// Settings and rollouts arrive through separate watches, and either can lag. Applied over newer settings, an ended
-    /// rollout would mask part of the next one.
+    /// Returns whether the known rollouts lag behind the settings while a rollout is active for this instance. Settings
+    /// and rollouts arrive through separate watches, so that rollout might already have ended. Applying an ended
+    /// rollout on top of newer settings would hide part of the next rollout.
     /// </summary>
     /// <param name="revision">The revision of the settings.</param>
     public bool IsBehind(long revision) => _revision < revision && LiveAt(revision).Count > 0;
 
     /// <summary>
-    /// Returns whether a rollout started or ended after the settings' revision, so that earlier changes to the settings
-    /// might still be in transit. A new rollout was not designed for settings without those changes, and an instance
-    /// without a published rollout's changes would regress.
+    /// Returns whether a rollout started or ended after the revision of the settings, so that earlier changes to the
+    /// settings might not have arrived yet. A new rollout must not be applied to settings that lack those changes.
+    /// Likewise, removing a published rollout before its changes arrive would revert the instance to old values.
     /// </summary>
     /// <param name="revision">The revision of the settings.</param>
     /// <param name="isForOthersToo">
-    /// Whether a started rollout also counts for an instance without labels, because other instances start from its
-    /// saved copy.
+    /// Whether a started rollout counts even if this instance has no labels, because other instances start from the
+    /// copy of the settings that this instance saves.
     /// </param>
     public bool IsAhead(long revision, bool isForOthersToo) => _releases.Values.Any(one => one.Entry.ModifyRevision > revision
         && (labels.Count > 0 ? one.Release.State != ReleaseState.Checking : isForOthersToo && one.Release.State == ReleaseState.Out));
 
     /// <summary>
-    /// Returns the rollouts to save with a copy of the settings at <paramref name="revision"/>. The reader of the copy
-    /// assumes that both have the same revision.
+    /// Returns the rollouts to save with a local copy of the settings at <paramref name="revision"/>. The list is empty
+    /// if the known rollouts might be out of date, because the code that loads the copy assumes that settings and
+    /// rollouts have the same revision.
     /// </summary>
     public IReadOnlyList<ConfigEntry> EntriesAt(long revision) => IsBehind(revision) ? [] : [.. Entries];
 

@@ -2,19 +2,19 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client.Releases;
 
-/// <summary>Rolls out changes to settings after the instances that use them have validated them.</summary>
+/// <summary>Rolls out changes to settings after the application instances that use them have validated them.</summary>
 /// <remarks>
-/// Invariants: no change becomes active until all instances that follow the settings have accepted it, unless the
-/// caller skips validation. One transaction publishes the change to all instances, exactly once. Concurrent changes by
-/// other writers are never overwritten or reverted. Each step can be retried, and any caller that is allowed to write
-/// the settings can perform the next step.
+/// Invariants: no change becomes active until all instances that watch the settings have accepted it, unless the caller
+/// skips validation. One transaction publishes the change to all instances, exactly once. Concurrent changes by other
+/// writers are never overwritten or reverted. Each step can be retried, and any caller that is allowed to write the
+/// settings can perform the next step.
 /// </remarks>
 /// <param name="newId">Generates rollout IDs. If <see langword="null"/>, the IDs are random.</param>
 internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<string>? newId = null)
 {
     /// <summary>
-    /// The maximum number of changes. Each change needs one check and one step in a transaction, as does the rollout
-    /// record itself.
+    /// The maximum number of changes in one rollout. The publishing transaction needs one check and one step for each
+    /// change, and one more of each for the rollout record.
     /// </summary>
     public const int ChangesMax = (Limits.TransactionOperationsMax / 2) - 1;
 
@@ -26,12 +26,14 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
 
     private const int DropTriesMax = 100;
 
-    /// <summary>After collecting reports for this long, the leader's server knows all instances.</summary>
+    /// <summary>
+    /// The time after which the leader's server has received a report from every running application instance.
+    /// </summary>
     private static readonly TimeSpan AllKnownAfter = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// Until all instances are known, the time to wait for live instances to respond to a draft. A shorter timeout
-    /// reduces it to three quarters of that timeout.
+    /// The time to wait for application instances to validate a draft if the server might not know all instances yet.
+    /// The wait is limited to three quarters of the caller's validation timeout.
     /// </summary>
     private static readonly TimeSpan AnswersWithin = TimeSpan.FromSeconds(3);
 
@@ -41,11 +43,12 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The time to wait for more rejections after the first, so that the error names more than one instance.
+    /// The time to wait for more instances to reject a draft after the first rejection, so that the error can name
+    /// several instances.
     /// </summary>
     private static readonly TimeSpan MoreRefusalsWithin = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The age after which a draft is considered abandoned by its author.</summary>
+    /// <summary>The age after which a stored draft of a rollout is considered abandoned and is deleted.</summary>
     private static readonly TimeSpan CheckKeptMax = TimeSpan.FromMinutes(10);
 
     /// <summary>Validates changes and then starts or publishes their rollout.</summary>
@@ -73,7 +76,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             At = time.GetUtcNow(),
             Changes = changes,
         };
-        // The settings already have these values, so repeating a rollout succeeds.
+        // An empty change list means that the settings already have the requested values. Report success, so that
+        // repeating a rollout is harmless.
         if (changes.Count == 0)
             return release with { State = ReleaseState.Published };
         CheckSize(release);
@@ -82,7 +86,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         long revision = await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         if (patience is { } limit && !await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false))
             throw Refusal.Of(ErrorCode.ReleaseNotChecked, $"No instance that can validate the settings under \"{prefix}\" is following them. Nothing was rolled out.");
-        // Validation takes seconds, during which other rollouts might have started.
+        // Check for conflicting rollouts again, because validation takes seconds and another rollout might have started
+        // in that time.
         if (patience is not null)
             await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         return first is null
@@ -90,7 +95,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             : await PutOutAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Has the affected instances validate the changes without applying them.</summary>
+    /// <summary>
+    /// Requests that the affected application instances validate the changes, without applying the changes.
+    /// </summary>
     /// <returns><see langword="false"/> if no instance is affected.</returns>
     /// <exception cref="ReleaseRefusedException">An instance rejected the changes.</exception>
     public async Task<bool> TryAsync(string prefix, IReadOnlyList<StoredChange> changes, TimeSpan patience, CancellationToken cancellationToken)
@@ -165,7 +172,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 foreach (StoredChange change in release.Changes)
                 {
                     ConfigEntry? now = await store.GetAsync(change.Key, cancellationToken).ConfigureAwait(false);
-                    // The same revision stored the rollout and published its settings.
+                    // Restore only settings that are unchanged since publication. One transaction wrote both the
+                    // rollout record and the settings, so an unchanged setting has the record's revision.
                     if (change.After is null ? now is null : now?.ModifyRevision == revision)
                         restored.Add(change);
                 }
@@ -192,8 +200,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     }
 
     /// <summary>
-    /// Waits between polls in proportion to the duration of the last poll, because summarizing thousands of instances
-    /// is expensive for a server.
+    /// Waits before the next poll for instance reports. The delay is proportional to the duration of the last poll,
+    /// because summarizing thousands of instances is expensive for a server.
     /// </summary>
     /// <param name="looked">The timestamp at which the last poll started.</param>
     private Task PauseAsync(long looked, CancellationToken cancellationToken) =>
@@ -208,15 +216,16 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 throw WasDropped(release);
             InstanceReports reports = await store.FindInstancesAsync(new FindInstances { Prefix = prefix }, cancellationToken).ConfigureAwait(false);
             List<InstanceSummary> concerned = [.. reports.Summaries.Where(release.Concerns)];
-            // Instances that are trying a rollout report every second. All others report at the interval that the
-            // server specifies.
+            // The server must have collected reports for long enough to know all instances. An instance that is testing
+            // a rollout reports every second, and all other instances report at the interval that the server specifies.
             if (release.State == ReleaseState.Published)
                 return reports.GatheredMs > reports.NextMs + 1000 && concerned.TrueForAll(instances => instances.Revision >= revision);
             concerned.RemoveAll(instances => !instances.Labels.Contains(release.First));
             return reports.GatheredMs >= AnswersWithin.TotalMilliseconds && concerned.Count > 0
                 && concerned.TrueForAll(instances => instances.Releases.Any(one => one is { OnTrial: false, Problem: "" } && one.Id == release.Id));
         }
-        // Adoption cannot be determined while the cluster is unavailable.
+        // While the cluster is unavailable, it is unknown whether the instances have applied the rollout, so keep
+        // waiting.
         catch (TimeoutException)
         {
             return false;
@@ -254,7 +263,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 ? $"No rollout exists for the settings under \"{prefix}\"."
                 : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
 
-    /// <summary>Activates the rollout for the instances that have its label.</summary>
+    /// <summary>Activates the rollout for the application instances that have the rollout's target label.</summary>
     private async Task<StoredRelease> PutOutAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         string key = StoredRelease.KeyOf(folder, release.Prefix);
@@ -277,7 +286,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         return release;
     }
 
-    /// <summary>Returns the checks that neither the rollout nor any of its settings has changed.</summary>
+    /// <summary>
+    /// Returns the transaction checks that verify that neither the rollout record nor any of its settings has changed.
+    /// </summary>
     private static IReadOnlyList<Check> ChecksOf(string key, StoredRelease release, long revision) =>
         [Check.ModifyRevision(key).Is(revision), .. release.Changes.Select(change => Check.ModifyRevision(change.Key).Is(change.Revision))];
 
@@ -348,7 +359,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. Drop the rollout and create a new one.");
     }
 
-    /// <summary>Sends a draft to the affected instances for validation.</summary>
+    /// <summary>Sends a draft of a rollout to the affected application instances for validation.</summary>
     /// <returns><see langword="false"/> if no instance is affected.</returns>
     private async Task<bool> CheckAsync(string folder, StoredRelease draft, TimeSpan patience, TimeSpan atLeast, CancellationToken cancellationToken)
     {

@@ -23,8 +23,8 @@ internal enum ReleaseState
 }
 
 /// <summary>
-/// The stored form of a set of changes that become active together. Each rollout is stored under one key. It includes
-/// the previous values, so that it can be dropped at any time after it is published.
+/// The stored form of a rollout, which is a set of changes to settings that become active together. Each rollout is
+/// stored under one key. It includes the previous values, so that it can be reverted at any time after it is published.
 /// </summary>
 internal sealed record StoredRelease
 {
@@ -59,11 +59,13 @@ internal sealed record StoredRelease
 
     public IReadOnlyList<StoredChange> Changes { get; set; } = [];
 
-    /// <summary>Returns whether <paramref name="instances"/> follow a setting that this rollout changes.</summary>
+    /// <summary>Returns whether <paramref name="instances"/> use a setting that this rollout changes.</summary>
     public bool Concerns(InstanceSummary instances) => Changes.Any(change => change.Key.StartsWith(instances.Prefix, StringComparison.Ordinal));
 
-    /// <summary>Returns the key that stores the rollout of a prefix.</summary>
-    /// <param name="folder">The folder from <see cref="ReleaseNames.FolderOf"/>.</param>
+    /// <summary>Returns the key that stores the rollout for a prefix of settings.</summary>
+    /// <param name="folder">
+    /// The key prefix under which rollouts are stored, as returned by <see cref="ReleaseNames.FolderOf"/>.
+    /// </param>
     public static string KeyOf(string folder, string prefix) => folder + prefix + KeyEnd;
 
     /// <summary>Returns the key that stores a draft while instances validate it.</summary>
@@ -77,7 +79,8 @@ internal sealed record StoredRelease
         {
             StoredRelease? release = JsonSerializer.Deserialize(entry.Value.Span, Json);
             string name = ReleaseNames.SettingsOf(entry.Key);
-            // Permission to write this key must allow changes only to settings under its prefix.
+            // Reject a rollout that changes settings outside its own prefix. Otherwise, permission to write this key
+            // would allow changing any setting.
             return release is { Id.Length: > 0, Prefix: not null, Changes: not null }
                 && (name == release.Prefix + KeyEnd || name == release.Prefix + CheckEnd + release.Id)
                 && release.Changes.All(change => change is { Key: not null } && change.Key.StartsWith(release.Prefix, StringComparison.Ordinal))

@@ -1,6 +1,9 @@
 namespace Coordinator.Client.Releases;
 
-/// <summary>A rollout that is active for an instance, together with the instance's status for it.</summary>
+/// <summary>
+/// A rollout that is active for an application instance, together with whether that instance accepted it and has stayed
+/// healthy.
+/// </summary>
 internal sealed class TakenRelease(LiveRelease live)
 {
     private volatile string? _problem;
@@ -18,7 +21,9 @@ internal sealed class TakenRelease(LiveRelease live)
         set => _problem = value;
     }
 
-    /// <summary>Whether the instance has stayed healthy through its trial period with the rollout.</summary>
+    /// <summary>
+    /// Whether the application instance stayed healthy throughout the trial period that followed applying the rollout.
+    /// </summary>
     public bool IsWell
     {
         get => _isWell;

@@ -1,9 +1,9 @@
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// Decides which rollouts an instance applies on top of its settings. Invariant: each applied rollout is active for one
-/// of the instance's labels, had started by the revision of the settings, and is applied completely or not at all. The
-/// class performs no I/O, so the simulator also runs it. It is not thread-safe.
+/// Decides which rollouts an application instance applies on top of its settings. Invariants: each applied rollout is
+/// active for one of the instance's labels, started no later than the revision of the settings, and is applied
+/// completely or not at all. The class performs no I/O, so the simulator also runs it. It is not thread-safe.
 /// </summary>
 internal sealed class TakenReleases(KnownReleases known)
 {

@@ -6,7 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Provides semaphores, which limit the number of permits that all clients can hold for a name at the same time.
+/// Provides distributed semaphores. Each named semaphore limits the total number of permits that all clients can hold
+/// at the same time.
 /// </summary>
 /// <remarks>
 /// Permits are granted in first-come, first-served order. A request for few permits never passes an earlier request for
@@ -94,8 +95,8 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// <summary>Changes the total number of permits of a semaphore that is in use.</summary>
     /// <remarks>
     /// No holder loses a permit. After the limit is lowered, new permits are granted only when enough have been
-    /// released. Waits for more permits than the new limit fail with <see cref="ErrorCode.LimitMismatch"/>, as do
-    /// acquires that specify the old limit.
+    /// released. Waiting requests for more permits than the new limit fail with <see cref="ErrorCode.LimitMismatch"/>,
+    /// as do new requests that specify the old limit.
     /// </remarks>
     /// <param name="name">The name of the semaphore.</param>
     /// <param name="limit">The new limit, from 1 to 1,000,000.</param>
@@ -104,7 +105,7 @@ public class CoordinatorSemaphores : CoordinatorHoldings
     /// </param>
     /// <returns>
     /// <see langword="true"/> if the limit was changed, or <see langword="false"/> if the semaphore has no holders or
-    /// waiters. In that case, the next acquire sets the limit.
+    /// waiters. In that case, the next acquire request sets the limit.
     /// </returns>
     /// <exception cref="CoordinatorException">
     /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade

@@ -6,7 +6,7 @@ namespace Coordinator.Client;
 
 /// <summary>Represents a session that was created explicitly, and provides the operations that run in it.</summary>
 /// <remarks>
-/// The session belongs to one group and rejects names of other groups with
+/// The session belongs to one Raft group. Requests for resources or keys in other groups are rejected with
 /// <see cref="Contracts.ErrorCode.SpansGroups"/>. A lost session is not replaced, and every later request that needs it
 /// fails with <see cref="Contracts.ErrorCode.SessionNotFound"/>. This class is thread-safe.
 /// </remarks>
@@ -52,8 +52,8 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
 
     /// <summary>Gets a token that is canceled when the session is lost or disposed.</summary>
     /// <remarks>
-    /// Reading the property checks the clocks and can block for up to 1 second. See
-    /// <see cref="HoldingHandle.LostToken"/>.
+    /// Reading the property compares the current time with the session's deadline, and can block for up to 1 second
+    /// after a wall clock jump. See <see cref="HoldingHandle.LostToken"/>.
     /// </remarks>
     public virtual CancellationToken LostToken => _monitor.CheckedLostToken();
 
@@ -79,7 +79,8 @@ public class CoordinatorSession : IAsyncDisposable, IDisposable
     public virtual CoordinatorConfiguration Configuration { get; }
 
     /// <summary>
-    /// Cancels <see cref="LostToken"/> and then closes the session, which releases all of its grants.
+    /// Cancels <see cref="LostToken"/> and then closes the session, which releases all locks, permits and leaderships
+    /// that it holds.
     /// </summary>
     /// <remarks>
     /// If the cluster is unreachable, the method completes within 2 seconds and the session expires after its time to

@@ -7,8 +7,8 @@ namespace Coordinator.Client;
 
 /// <summary>Creates and inspects sessions.</summary>
 /// <remarks>
-/// A client opens its own session automatically and replaces it after a loss. Create a session explicitly to control
-/// its lifetime, or to separate its grants from the rest of the application.
+/// A client opens its own session automatically and opens a new one if that session is lost. Create a session
+/// explicitly to control its lifetime, or to separate its locks from those of the rest of the application.
 /// </remarks>
 public class CoordinatorSessions
 {
@@ -135,10 +135,14 @@ public sealed record SessionDescription
     /// <summary>Gets the time to live of the session.</summary>
     public TimeSpan Ttl { get; init; }
 
-    /// <summary>Gets the log time that remains until the session expires if it sends no further keep-alive.</summary>
+    /// <summary>
+    /// Gets the time until the session expires if it sends no further keep-alive, measured by the cluster's own clock.
+    /// </summary>
     public TimeSpan Remaining { get; init; }
 
-    /// <summary>Gets the log time that has elapsed since the session was created.</summary>
+    /// <summary>
+    /// Gets the time that has elapsed since the session was created, measured by the cluster's own clock.
+    /// </summary>
     public TimeSpan Age { get; init; }
 
     /// <summary>
@@ -152,7 +156,7 @@ public sealed record SessionDescription
     /// <summary>Gets the names of the locks that the session holds.</summary>
     public IReadOnlyList<string> Held { get; init; } = [];
 
-    /// <summary>Gets the number of the session's requests that are waiting.</summary>
+    /// <summary>Gets the number of the session's acquire requests that are waiting for a resource.</summary>
     public int Waiting { get; init; }
 
     internal static SessionDescription Of(SessionInfo info, int group) => new()

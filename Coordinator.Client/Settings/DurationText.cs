@@ -43,8 +43,8 @@ internal static partial class DurationText
     }
 
     /// <summary>
-    /// Parses the clock format. Unlike .NET, which reads 24:00:00 as 24 days, this method reads it as 24 hours. Days
-    /// precede a dot.
+    /// Parses a duration in the format <c>[d.]hh:mm[:ss]</c>. Unlike <c>TimeSpan.Parse</c>, which reads 24:00:00 as 24
+    /// days, this method reads it as 24 hours.
     /// </summary>
     private static TimeSpan? OfClock(Match clock)
     {

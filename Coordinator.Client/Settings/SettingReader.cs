@@ -30,8 +30,8 @@ internal sealed class SettingReader(IConfigurationSection section)
     public void AddNote(string note) => _notes.Add(note);
 
     /// <summary>
-    /// Reports a setting that has no effect. This is not an error, because earlier versions accepted it, but it
-    /// prevents bootstrapping a new cluster.
+    /// Reports a setting that has no effect as written. An existing cluster still starts, because earlier versions
+    /// accepted the setting, but a new cluster is not bootstrapped until it is corrected.
     /// </summary>
     public void AddUnused(string what) => _unused.Add(what);
 
@@ -58,8 +58,8 @@ internal sealed class SettingReader(IConfigurationSection section)
     }
 
     /// <summary>
-    /// Returns a name exactly as written, because other silos and stored data refer to it. Surrounding quotes, spaces
-    /// and line breaks are reported but not removed.
+    /// Reads a setting that contains a name, and returns it exactly as written because other silos and stored data
+    /// refer to that name. Surrounding quotes, spaces and line breaks are reported but not removed.
     /// </summary>
     public string ExactName(string key, string defaultValue)
     {
@@ -126,9 +126,9 @@ internal sealed class SettingReader(IConfigurationSection section)
     }
 
     /// <summary>
-    /// Reads a list like <see cref="List"/>, but lets later sources override earlier ones. A string replaces all
-    /// earlier values, and so does an array that follows a string. An environment variable therefore overrides a file
-    /// in either format.
+    /// Reads a list like <see cref="List"/>, but lets later configuration sources override earlier ones. A delimited
+    /// string replaces the values of all earlier sources. An array replaces a delimited string from an earlier source.
+    /// An environment variable can therefore override a file in either format.
     /// </summary>
     /// <param name="sources">
     /// The configuration root. If <see langword="null"/>, the values of all sources are combined.

@@ -16,21 +16,23 @@ internal static class ClientMetrics
 
     private static readonly Meter Meter = new(Name);
 
-    /// <summary>Histogram buckets from 1 ms to 10 minutes, which cover application work and the waits for it.</summary>
+    /// <summary>
+    /// Histogram buckets from 1 ms to 10 minutes, which cover typical times for holding a lock and for waiting for one.
+    /// </summary>
     private static readonly InstrumentAdvice<double> Durations = new()
     {
         HistogramBucketBoundaries = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30, 60, 120, 300, 600],
     };
 
     private static readonly Histogram<double> Waits = Meter.CreateHistogram(
-        "coordinator.client.wait.duration", "s", "The time until an acquire is granted or its wait ends without a grant.", null, Durations);
+        "coordinator.client.wait.duration", "s", "The time that an acquire request takes until it is granted or ends without a grant.", null, Durations);
 
     private static readonly Histogram<double> Holds = Meter.CreateHistogram(
-        "coordinator.client.hold.duration", "s", "The time from a grant until its handle is released.", null, Durations);
+        "coordinator.client.hold.duration", "s", "The time from acquiring a lock, permit, leadership or lease until its handle is released.", null, Durations);
 
     private static readonly Histogram<double> KeepAlives = Meter.CreateHistogram(
         "coordinator.client.keep_alive.duration", "s",
-        "The round-trip time of a keep-alive. The session's grants are lost if this reaches the session's time to live.", null, Durations);
+        "The round-trip time of a keep-alive. The session's locks are lost if this reaches the session's time to live.", null, Durations);
 
     private static readonly Counter<long> Losses = Meter.CreateCounter<long>(
         "coordinator.client.losses", "{loss}", "The number of sessions, grants and leases that were lost instead of released.");
@@ -38,13 +40,15 @@ internal static class ClientMetrics
     /// <summary>Returns the current timestamp, or 0 if no listener is enabled.</summary>
     public static long Now() => Waits.Enabled || Holds.Enabled ? Stopwatch.GetTimestamp() : 0;
 
-    /// <summary>Records the duration of an acquire.</summary>
+    /// <summary>Records the duration of an acquire request.</summary>
     /// <param name="begunAt">The timestamp from <see cref="Now"/>.</param>
-    /// <param name="acquire">The acquire, whose result is <see langword="null"/> if the wait timed out.</param>
+    /// <param name="acquire">
+    /// The task of the request, whose result is <see langword="null"/> if the wait timed out.
+    /// </param>
     public static Task<Holding?> MeasureWaitAsync(HoldingKind kind, long begunAt, Task<Holding?> acquire) =>
         begunAt == 0 ? acquire : RecordWaitAsync(kind, begunAt, acquire);
 
-    /// <summary>Records how long a grant was held.</summary>
+    /// <summary>Records how long a lock or other resource was held.</summary>
     /// <param name="heldSince">The timestamp from <see cref="Now"/>.</param>
     public static void Released(HoldingKind kind, long heldSince)
     {
@@ -103,7 +107,7 @@ internal static class ClientMetrics
         {
             histogram.Record(Stopwatch.GetElapsedTime(since).TotalSeconds, tags);
         }
-        // A failing listener must not prevent a release or cause the loss of a lock.
+        // An exception from a metrics listener must not prevent a release or cause the loss of a lock.
         catch (Exception)
         {
             return;

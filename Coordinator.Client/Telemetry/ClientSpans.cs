@@ -5,8 +5,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Telemetry;
 
 /// <summary>
-/// Creates a span for each client request as a child of the caller's span. The server's span is a child of the
-/// request's span, or of the caller's span if this source has no listener.
+/// Creates a tracing span for each client request as a child of the caller's span. The server's span is a child of the
+/// request's span. If no listener subscribes to the client's activity source, the server's span is a child of the
+/// caller's span instead.
 /// </summary>
 internal static class ClientSpans
 {
@@ -48,7 +49,8 @@ internal static class ClientSpans
         if (failure is not null)
             span.SetStatus(ActivityStatusCode.Error, failure);
         span.SetEndTime(DateTime.UtcNow);
-        // A listener might export the span synchronously, which must not block the client's own threads.
+        // Stop the span on the thread pool. A listener might export it synchronously, which must not block the client's
+        // own threads.
         ThreadPool.UnsafeQueueUserWorkItem(Stop, span, preferLocal: false);
     }
 

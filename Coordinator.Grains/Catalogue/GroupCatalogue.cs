@@ -27,8 +27,8 @@ internal interface IGroupCatalogueGrain : IGrainWithIntegerKey
 }
 
 /// <summary>
-/// The persistent state of a group's catalog grain. It wraps the bytes because Orleans can read back only types for
-/// which it has a serializer.
+/// The persistent state of a group's catalog grain. The serialized description is wrapped in this class because Orleans
+/// can read back only types for which it has a serializer.
 /// </summary>
 [GenerateSerializer]
 [Alias("Coordinator.CatalogueEntry")]
@@ -41,8 +41,8 @@ internal sealed class CatalogueEntry
     public byte[]? Description { get; set; }
 
     /// <summary>
-    /// Serializes only the values that are the same on every silo, so that an unchanged membership is not written
-    /// again.
+    /// Serializes the group's members. Only values that are the same on every silo are included, so that an unchanged
+    /// membership is not written again.
     /// </summary>
     public static byte[] Of(ReplicaStatus leader)
     {
@@ -69,8 +69,8 @@ internal sealed class GroupCatalogueGrain(
 {
     private const string Reminder = "wake the peers";
 
-    // A fallback for when no silo is supervising the groups. The reminder of this one group activates the peers of all
-    // groups.
+    // The number of the only group whose catalog grain registers a reminder. That reminder activates the peers of all
+    // groups, as a fallback in case no silo is supervising them.
     private const int Reminded = 0;
 
     /// <summary>The reminder period, which is the minimum that Orleans allows.</summary>
@@ -95,7 +95,8 @@ internal sealed class GroupCatalogueGrain(
 
     private async Task RemindAsync()
     {
-        // The application may not have configured reminders. The silos also activate peers without them.
+        // Skip the reminder if the application has not configured Orleans reminders. It is only a fallback, because the
+        // silos activate the peers themselves.
         if (ServiceProvider.GetService(typeof(IReminderRegistry)) is null)
             return;
         try

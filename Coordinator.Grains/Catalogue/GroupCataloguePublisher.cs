@@ -6,7 +6,8 @@ using Orleans;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Writes the members of each locally led group to its <see cref="IGroupCatalogueGrain"/> when they change.
+/// Writes the members of each group whose leader is on this silo to the group's <see cref="IGroupCatalogueGrain"/>,
+/// whenever the members change.
 /// </summary>
 internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory grains, ILogger log)
 {

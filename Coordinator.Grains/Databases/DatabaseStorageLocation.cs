@@ -10,8 +10,8 @@ namespace Coordinator.Grains;
 
 /// <summary>A database as a location for new peers of a group, regardless of which silo runs them.</summary>
 /// <remarks>
-/// Invariant: with separate databases, each stores only one permanent peer per group. A shared database can store any
-/// number.
+/// Invariant: with separate databases, each database stores only one peer per group, apart from a peer that is being
+/// replaced or has left. A shared database can store any number.
 /// </remarks>
 internal sealed class DatabaseStorageLocation(
     OrleansGroup group, OrleansGroups silo, string location, PeerDatabase database) : IPeerStorageLocation

@@ -68,9 +68,9 @@ internal sealed class PeerDatabases(
     }
 
     /// <summary>
-    /// Returns whether to keep retrying a database after the given error. If one of several databases is rejected, each
-    /// group loses only one peer. If the shared database is rejected, no peer can run, so the error must fail the
-    /// silo's startup.
+    /// Returns whether to keep retrying a database after the given error. If one of several databases does not meet the
+    /// requirements, each group loses only one peer, so that database is retried. If the shared database does not meet
+    /// them, no peer can run, so the error must fail the silo's startup.
     /// </summary>
     public bool IsWaitedFor(Exception problem) =>
         DatabaseConnections.IsFault(problem) && !(locations.IsShared && problem is DatabaseRefusedException);

@@ -6,12 +6,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Tracks the peers that this silo knows and the location of each. A location is a database name, or a label such as
-/// "peer 2" if all peers share one database. This type is thread-safe.
+/// Tracks the peers that this silo knows and where each peer is stored. A location is a database name, or a label such
+/// as "peer 2" if all peers share one database. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariant: the location in the membership takes precedence over one found in a database, because two leaders may
-/// each have created the next peer in a different database. An unknown peer is looked up in the databases.
+/// Invariant: the location in the group's membership takes precedence over a location that was found by searching the
+/// databases. The two can differ if two leaders each created a peer with the same ID in a different database. An
+/// unknown peer is looked up in the databases.
 /// </remarks>
 internal sealed class PeerStorageLocations
 {

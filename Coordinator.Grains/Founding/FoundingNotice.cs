@@ -3,14 +3,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Reports why the bootstrap is waiting. Each reason is logged once and is shown on the status page while it applies.
+/// Reports what the cluster bootstrap is waiting for. Each reason is logged once and is shown on the status page while
+/// it applies.
 /// </summary>
 /// <param name="notice">Receives the reason for the status page, or <see langword="null"/> to clear it.</param>
 internal sealed class FoundingNotice(Action<string?> notice, ILogger log)
 {
     private string? _told;
 
-    /// <summary>Updates the reason.</summary>
+    /// <summary>Reports the current reason why the cluster bootstrap is waiting.</summary>
     /// <param name="why">The reason, or <see langword="null"/> if the bootstrap is not waiting.</param>
     public void Tell(string? why)
     {

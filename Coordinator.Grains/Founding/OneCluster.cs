@@ -11,7 +11,8 @@ internal sealed class OneCluster(
     Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice, TimeProvider time)
 {
     /// <summary>
-    /// How long to wait for silos with lower addresses to bootstrap the cluster, in case they are unable to.
+    /// The maximum time to wait for a silo with a lower address to bootstrap the cluster. After that, this silo
+    /// proceeds, because the other silo may be unable to.
     /// </summary>
     private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(20);
 
@@ -28,8 +29,8 @@ internal sealed class OneCluster(
         IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
         if (others.FirstOrDefault(other => other.ClusterId is not null) is { ClusterId: { } running } runs)
         {
-            // Fail only on the second observation, because the cluster may have been bootstrapped in these databases
-            // after they were read.
+            // Fail only when the other silo's cluster is seen for the second time. The first time, that cluster may
+            // have been bootstrapped in this silo's databases just after they were read.
             if (_seen == running)
             {
                 throw new GroupStartException(

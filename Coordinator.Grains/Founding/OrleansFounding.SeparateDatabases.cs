@@ -10,12 +10,15 @@ namespace Coordinator.Grains;
 
 /// <summary>Bootstraps or joins a cluster whose peers are in separate databases.</summary>
 /// <remarks>
-/// Invariant: a bootstrap requires all databases to be reachable. Joining requires only one database that knows the
-/// cluster, and the others are initialized when they become reachable.
+/// Invariant: a bootstrap requires all databases to be reachable. Joining requires only one database that contains the
+/// cluster's bootstrap record. The other databases are initialized when they become reachable.
 /// </remarks>
 internal sealed partial class OrleansFounding
 {
-    /// <summary>How long to wait for the remaining databases when one database already knows the cluster.</summary>
+    /// <summary>
+    /// How long to wait for the remaining databases to respond if one database already contains the cluster's bootstrap
+    /// record.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     private readonly Dictionary<string, Task<StoredSilo>> _claiming = new(StringComparer.Ordinal);
@@ -68,8 +71,8 @@ internal sealed partial class OrleansFounding
             }
             catch (Exception e) when (e is not AlreadyBootstrappedException && DatabaseConnections.IsFault(e))
             {
-                // A corrupt or failing database is retried like an unreachable one, because the other databases may
-                // form a quorum.
+                // Treat a corrupt or failing database like an unreachable one and retry it later. The peers in the
+                // other databases may still form a quorum.
                 OrleansLog.DatabaseWaits(log, location.SiloId, e.Message);
             }
         }
@@ -80,11 +83,11 @@ internal sealed partial class OrleansFounding
     }
 
     /// <summary>
-    /// Returns the silo rows of all databases. If one database knows the cluster, returns only those that respond in
-    /// time.
+    /// Reads the row that identifies each database. If one database contains the cluster's bootstrap record, returns
+    /// only the rows of the databases that respond in time.
     /// </summary>
     /// <exception cref="Exception">
-    /// A database could not be read and no other database knows the cluster, so all must be queried again.
+    /// A database could not be read and no other database contains the bootstrap record, so all must be queried again.
     /// </exception>
     internal static async Task<List<StoredSilo>> GatherAsync(
         Claim[] claims, TimeProvider time, ILogger log, CancellationToken cancellationToken)
@@ -94,14 +97,14 @@ internal sealed partial class OrleansFounding
         while (true)
         {
             Task<StoredSilo>[] ended = [.. claims.Select(claim => claim.Stored).Where(claim => claim.IsCompleted)];
-            // An unreachable database is retried later, but a rejected one is a configuration error.
+            // Rethrow configuration errors immediately. An unreachable database is retried later instead.
             foreach (Task<StoredSilo> failed in ended.Where(claim => claim.Exception?.InnerException is GroupStartException))
                 await failed;
             List<StoredSilo> stored = [.. ended.Where(claim => claim.IsCompletedSuccessfully).Select(claim => claim.Result)];
             if (stored.Count == claims.Length || stored.Any(one => one.Bootstrap is not null))
                 return stored;
-            // A database that failed may know the cluster and be available again. Throw so that the next attempt
-            // queries it.
+            // A database that failed earlier may contain the cluster and may be available again by now. Rethrow its
+            // error, so that the next attempt queries it again.
             foreach (Task<StoredSilo> failed in ended.Where(claim => !claim.IsCompletedSuccessfully))
                 await failed;
             OrleansLog.FoundingWaits(log, "No reachable database knows the cluster. A new cluster is bootstrapped when all databases are reachable.");
@@ -168,7 +171,8 @@ internal sealed partial class OrleansFounding
         DateTimeOffset[] times = await Task.WhenAll(stored.Select(async location =>
             await (await databases.OpenAsync(location.SiloId, cancellationToken)).ReadLatestTimeAsync(cancellationToken)));
         ClusterBootstrap bootstrap = _bootstrapper.Plan([.. stored.Select(location => (location.SiloId, location.StorageId))], times.Max());
-        // This write decides the race. A silo that comes second is rejected and joins this cluster instead.
+        // If several silos bootstrap concurrently, the first to write to this database wins. The write fails for the
+        // other silos, which then join the winner's cluster.
         await HandOnAsync(stored[0], bootstrap, cancellationToken);
         stored[0] = stored[0] with { Bootstrap = bootstrap.ToByteArray() };
         HostLog.ClusterFounded(log, new Guid(bootstrap.ClusterId.Span), options.Groups, options.Groups * stored.Count);
@@ -190,7 +194,7 @@ internal sealed partial class OrleansFounding
     }
 
     /// <summary>
-    /// Stores a database's initial peers if they are still missing, and reads which peers it contains.
+    /// Stores a database's initial peers if they are still missing, and records which peers the database contains.
     /// </summary>
     private async Task SettleAsync(StoredSilo location, CancellationToken cancellationToken)
     {
@@ -206,12 +210,12 @@ internal sealed partial class OrleansFounding
     }
 
     /// <summary>
-    /// Stores a database's initial peers, but only if its storage ID is the one in the bootstrap record. An emptied
-    /// database has lost its peers permanently.
+    /// Stores a database's initial peers, but only if the database's storage ID matches the one in the bootstrap
+    /// record. A database that was emptied has a different ID, and its peers are permanently lost.
     /// </summary>
     private async Task HandOnAsync(StoredSilo location, ClusterBootstrap bootstrap, CancellationToken cancellationToken)
     {
-        // The database was added to the configuration after the bootstrap.
+        // A database that was added to the configuration after the bootstrap has no initial peers.
         if (GroupBootstrap.FirstPeersOf(bootstrap, location.SiloId).Count == 0)
             return;
         if (!GroupBootstrap.Lists(bootstrap, location))
@@ -224,14 +228,19 @@ internal sealed partial class OrleansFounding
         await _bootstrapper.StorePartAsync(database, location, bootstrap, own, cancellationToken);
     }
 
-    /// <summary>Assumes that an unreachable database still contains its initial peers.</summary>
+    /// <summary>
+    /// Records the initial peers of an unreachable database from the bootstrap record, assuming that the database still
+    /// contains them.
+    /// </summary>
     private void LearnFounded(string location)
     {
         foreach (PeerKey peer in GroupBootstrap.FirstPeersOf(_bootstrap!, location))
             locations.Learn(peer, location);
     }
 
-    /// <summary>A pending claim of one database.</summary>
-    /// <param name="Stored">Completes with the database's silo row once the database is reachable.</param>
+    /// <summary>A pending attempt to connect to one database and register it under its configured name.</summary>
+    /// <param name="Stored">
+    /// A task that completes with the database's row in the <c>silo</c> table once the database is reachable.
+    /// </param>
     internal sealed record Claim(string Place, Task<StoredSilo> Stored);
 }

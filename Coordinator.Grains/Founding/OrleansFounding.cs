@@ -11,13 +11,14 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Creates the initial peers of all groups in the databases (rule 1). Any number of silos can run this concurrently.
+/// Creates the initial peers of all groups in the databases (safety rule 1). Any number of silos can run this
+/// concurrently.
 /// </summary>
 /// <remarks>
-/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, a write-once row
-/// in the first database by name decides. That row is written only when all databases are reachable and none knows a
-/// cluster, and it lists the storage IDs that were read at that time. A database that was emptied since then has a
-/// different ID and gets no peers.
+/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, the cluster is
+/// defined by a bootstrap record that is written once, to the database whose name sorts first. The record is written
+/// only when all databases are reachable and none contains a cluster. It lists the storage ID of each database. A
+/// database that is emptied later gets a different ID and therefore no peers.
 /// </remarks>
 internal sealed partial class OrleansFounding(
     PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestore restore, OneCluster one,
@@ -33,13 +34,14 @@ internal sealed partial class OrleansFounding(
     private volatile bool _isFounded;
 
     /// <summary>
-    /// The ID of the cluster in the databases, or <see langword="null"/> if it is not known. It is published to the
-    /// other silos before it is compared with theirs.
+    /// The ID of the cluster in this silo's databases, or <see langword="null"/> if it is not known. Other silos can
+    /// read the ID even before this silo has checked that they run the same cluster.
     /// </summary>
     public ByteString? Found => _found;
 
     /// <summary>
-    /// Returns whether the database belongs to the cluster or can join it, and this silo has read its peers.
+    /// Returns whether the database is ready for use. It is ready when it belongs to the cluster or can join it, and
+    /// this silo has read its list of peers.
     /// </summary>
     public bool IsSettled(string location) => locations.IsShared ? _isFounded : _settled.ContainsKey(location);
 
@@ -59,7 +61,8 @@ internal sealed partial class OrleansFounding(
                     : await SettleApartAsync(cancellationToken);
                 if (settled is { } clusterId)
                 {
-                    // Publish before comparing, so that at least one of two concurrent silos sees the other's cluster.
+                    // Publish the cluster ID before comparing it with those of the other silos. If two silos start
+                    // concurrently with different clusters, at least one of them then detects the conflict.
                     _found = ByteString.CopyFrom(clusterId.ToByteArray());
                     await one.CheckAsync(clusterId, cancellationToken);
                     _isFounded = true;
@@ -73,8 +76,8 @@ internal sealed partial class OrleansFounding(
             }
             catch (Exception e) when (databases.IsWaitedFor(e) || e is AlreadyBootstrappedException)
             {
-                // Another silo won the race, or the write may have committed despite the error. Reload the stored
-                // state.
+                // Another silo bootstrapped the cluster first, or this silo's write may have committed despite the
+                // error. The next iteration reloads the stored state.
                 OrleansLog.FoundingWaits(log, e.Message);
             }
             await Task.Delay(AskAgain, time, cancellationToken);
@@ -127,8 +130,8 @@ internal sealed partial class OrleansFounding(
             if (KnownCluster.Problem(witness, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
                 throw new GroupStartException(exchanged);
             KnownCluster.Remember(witness, stored.ClusterId);
-            // Storage is trusted only for this start, so delete old durability markers that would later quarantine a
-            // peer on this silo.
+            // TrustStorage applies only to this start. Delete the old durability markers now, because they would
+            // otherwise quarantine a peer that moves to this silo later.
             foreach (StoredPeer peer in witness.TrustStorage ? stored.Peers : [])
                 await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, witness, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));

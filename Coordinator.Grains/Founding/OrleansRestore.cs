@@ -7,11 +7,11 @@ namespace Coordinator.Grains;
 
 /// <summary>Compares this silo's restore options with the cluster in its databases.</summary>
 /// <remarks>
-/// Invariants: the silo never joins a cluster that was created from something else. A restore by an earlier start is
-/// never mistaken for the current one. A silo without the snapshot files never creates initial peers of a restored
-/// cluster.
+/// Invariants: a silo that is configured to restore joins only a cluster that was restored from the same files and
+/// options. A restore by an earlier start is never mistaken for the current one. A silo without the snapshot files
+/// never creates initial peers of a restored cluster.
 /// </remarks>
-/// <param name="askOthers">Queries which cluster each other silo has found.</param>
+/// <param name="askOthers">Queries which cluster each other silo has found in its databases.</param>
 internal sealed class OrleansRestore(
     ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice)
 {
@@ -24,7 +24,10 @@ internal sealed class OrleansRestore(
     public static async Task<RestoreOrder?> ReadAsync(PeerDatabase database, CancellationToken cancellationToken) =>
         await database.ReadRestoredAsync(cancellationToken) is { } stored ? RestoreOrder.Parser.ParseFrom(stored) : null;
 
-    /// <summary>Records that no cluster exists yet, so any cluster that appears later belongs to this start.</summary>
+    /// <summary>
+    /// Records that no cluster exists yet. Any cluster that appears later was therefore not restored by an earlier
+    /// start.
+    /// </summary>
     public void SawNone() => _isOfThisStart = true;
 
     /// <summary>
@@ -56,8 +59,8 @@ internal sealed class OrleansRestore(
         _isOfThisStart = _isOfThisStart || lacking.Count > 0 || !await IsLedAsync(with, cancellationToken);
         if (_isOfThisStart)
             return null;
-        // A group has had a leader, so that leader's silo had found the cluster. If the silo is still alive, it reports
-        // the cluster.
+        // A group has already had a leader, so some silo has run this cluster. Query the other silos. If one of them is
+        // still running the cluster, the restore belongs to the current start.
         var clusterId = new Guid(cluster.ClusterId.Span);
         IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
         _isOfThisStart = others.Any(other => other.ClusterId == clusterId);

@@ -9,8 +9,9 @@ namespace Coordinator.Grains;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// When a connection between two live silos is reset, Orleans does not fail the calls whose responses were in transit,
-/// so a lock wait could hang for a day. The silos therefore query each other for pending requests.
+/// When a connection between two live silos is reset, Orleans does not fail the calls whose responses were in transit.
+/// A request that waits for a lock could then hang for a day. The silos therefore query each other for pending
+/// requests.
 /// <para>Invariant: a request counts as lost only after two consecutive checks found it on no silo. A single check can
 /// miss a request that is in transit or has just completed.</para>
 /// </remarks>
@@ -60,10 +61,13 @@ internal sealed class ForwardedCalls
         }
     }
 
-    /// <summary>Returns the request numbers that are pending on this silo.</summary>
+    /// <summary>Returns those of the given forwarded request numbers that this silo is still serving.</summary>
     public long[] FindOpen(long[] numbers) => [.. numbers.Where(_open.ContainsKey)];
 
-    /// <summary>Fails the requests that were lost. Call this method periodically, and not concurrently.</summary>
+    /// <summary>
+    /// Detects forwarded requests that were lost and makes them fail. Call this method periodically, and not
+    /// concurrently.
+    /// </summary>
     /// <param name="askAll">
     /// Returns the request numbers that are pending on any other silo, or <see langword="null"/> if a silo did not
     /// respond.

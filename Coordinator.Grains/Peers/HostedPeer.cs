@@ -9,12 +9,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Manages a peer on this silo from the activation of its grain to the deactivation. It waits for any tombstone to
-/// expire, activates the peer's storage without a timeout, and runs the <see cref="PeerLoop"/>.
+/// Manages a peer on this silo from the activation of its grain to the deactivation. It waits for any backoff period
+/// (tombstone) after an earlier failure to expire, activates the peer's storage without a timeout, and runs the
+/// <see cref="PeerLoop"/>.
 /// </summary>
 /// <remarks>
-/// Invariants: the loop runs only after the activation has committed (rule 2). A peer that was fenced off leaves a
-/// tombstone, and its grain is deactivated.
+/// Invariants: the loop runs only after the activation has committed (safety rule 2). If another activation takes over
+/// the peer, this grain is deactivated and a backoff period starts.
 /// </remarks>
 internal sealed class HostedPeer : IAsyncDisposable
 {
@@ -103,8 +104,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     public ValueTask DisposeAsync() => new(_stop.Value);
 
     /// <summary>
-    /// Stops the peer when its grain is deactivated. Orleans does not notify a grain that is deactivated during its
-    /// activation or whose activation fails.
+    /// Stops the peer when its grain has been deactivated. This is a fallback, because Orleans does not notify a grain
+    /// that is deactivated during its activation or whose activation fails.
     /// </summary>
     public async Task StopAfterAsync(Task grainEnded)
     {
@@ -135,7 +136,8 @@ internal sealed class HostedPeer : IAsyncDisposable
             _ranSince = _group.Time.GetTimestamp();
             _loop = _group.Run(this, activated, addition, database);
             _group.Attach(this);
-            // The loop may have stopped before this peer was attached.
+            // Check the status once now, because the loop may have stopped before _loop was assigned and the change
+            // notification would then have been missed.
             Changed();
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -168,8 +170,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts <see cref="LeaveAsync"/> without awaiting it. The caller is a loop turn or the startup task, and both
-    /// must finish before the peer can stop.
+    /// Starts <see cref="LeaveAsync"/> without awaiting it. Awaiting would deadlock, because the caller is the peer
+    /// loop or the startup task, and the peer cannot stop until both have finished.
     /// </summary>
     private void BeginLeaving(string why) => _ = Task.Run(() => LeaveAsync(why));
 }

@@ -4,8 +4,8 @@ using Orleans.Concurrency;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// The grain interface of a peer, with the key "group/peer". Arguments are Coordinator's own serialized messages,
-/// because Orleans serialization can change between the two versions of a rolling upgrade.
+/// The grain interface of a peer, with the key "group/peer". Arguments are byte arrays in Coordinator's own wire
+/// format, because Orleans serialization can change between the two versions of a rolling upgrade.
 /// </summary>
 [Alias("Coordinator.RaftPeer")]
 internal interface IRaftPeerGrain : IGrainWithStringKey
@@ -18,8 +18,8 @@ internal interface IRaftPeerGrain : IGrainWithStringKey
     Task ReceiveAsync([Immutable] byte[] envelope);
 
     /// <summary>
-    /// Delivers one part of a snapshot message. Unlike other messages it has a response, because a leader sends a
-    /// follower nothing else during a snapshot transfer and must know if the snapshot is lost.
+    /// Delivers one part of a snapshot message. Unlike other Raft messages, this call returns a result. The leader must
+    /// know if a snapshot is lost, because it sends the follower nothing else during the transfer.
     /// </summary>
     /// <returns><see langword="false"/> if the peer is not running.</returns>
     [Alias("ReceivePart")]
@@ -28,7 +28,8 @@ internal interface IRaftPeerGrain : IGrainWithStringKey
     /// <summary>Serves a serialized <c>ForwardedRequest</c> if the leader is on this silo.</summary>
     /// <returns>A serialized <c>ForwardedAnswer</c>.</returns>
     [Alias("Ask")]
-    [ResponseTimeout("1.01:00:00")] // A lock wait lasts at most one day.
+    // The timeout exceeds one day, which is the longest time that a request can wait for a lock.
+    [ResponseTimeout("1.01:00:00")]
     Task<byte[]> AskAsync([Immutable] byte[] request, CancellationToken abandoned);
 
     /// <summary>Activates the peer if it is not active on any silo.</summary>

@@ -4,10 +4,15 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
-/// <summary>Queries the other silos for their cluster before this silo has found the cluster itself.</summary>
+/// <summary>
+/// Queries the other silos for the ID of the cluster that they run, while this silo is still starting.
+/// </summary>
 internal sealed partial class PeerSupervisor
 {
-    /// <summary>Queries all other live silos, and returns the results sorted by address.</summary>
+    /// <summary>
+    /// Queries all other live silos for the ID of the cluster that they run, and returns the results sorted by silo
+    /// address.
+    /// </summary>
     public async Task<IReadOnlyList<FoundElsewhere>> AskOthersAsync(CancellationToken cancellationToken) => await Task.WhenAll(
         whereabouts.OtherPossibleSilos().Order().Select(other => AskOtherAsync(other, cancellationToken)));
 

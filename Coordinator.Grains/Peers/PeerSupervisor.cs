@@ -18,8 +18,8 @@ internal sealed partial class PeerSupervisor(
     ILogger log)
 {
     /// <summary>
-    /// How long only one designated silo, which differs between peers, activates an inactive peer. After this time, any
-    /// silo activates it.
+    /// The time for which only one designated silo tries to activate an inactive peer. Each peer has its own designated
+    /// silo. After this time, every silo tries to activate the peer.
     /// </summary>
     private static readonly TimeSpan AnybodysTurn = TimeSpan.FromSeconds(2);
 
@@ -47,7 +47,8 @@ internal sealed partial class PeerSupervisor(
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
-                // Orleans may be unable to list the live silos. Keep the loop running, because the peers depend on it.
+                // For example, Orleans may be unable to list the live silos. Keep the loop running, because it is what
+                // reactivates the peers of a failed silo.
                 OrleansLog.LookoutWaits(log, e);
             }
             catch (OperationCanceledException)
@@ -112,7 +113,8 @@ internal sealed partial class PeerSupervisor(
     {
         if (!await SiloEndpoint.IsDesertedAsync(other.Endpoint, stopping))
             return;
-        // Notify the followers of leaders on that silo now, without waiting for Orleans to update the membership table.
+        // Mark that silo's peers as gone now, so that their local followers can start elections without waiting for
+        // Orleans to update the membership table.
         silo.RemotePeers.Update(other, facts: null);
         await deaths.DeclareAsync(other, OthersOf(Live()), stopping);
     }
@@ -150,7 +152,7 @@ internal sealed partial class PeerSupervisor(
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // Another silo will activate the peer.
+            // This silo is stopping, so another silo will activate the peer.
         }
     }
 

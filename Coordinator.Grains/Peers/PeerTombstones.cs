@@ -4,10 +4,13 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>Tracks peers that were fenced off or failed to run on this silo.</summary>
+/// <summary>
+/// Tracks peers that failed on this silo or were taken over by another activation. Each such peer gets a backoff
+/// period, called a tombstone.
+/// </summary>
 /// <remarks>
-/// Invariant: such a peer is not reactivated here until its tombstone expires. Otherwise, two silos that both activate
-/// the peer would fence each other off forever (rule 27).
+/// Invariant: the peer is not reactivated on this silo until its tombstone expires. Otherwise, two silos could keep
+/// taking the peer over from each other forever (safety rule 27).
 /// </remarks>
 internal sealed class PeerTombstones(TimeProvider time)
 {
@@ -16,11 +19,14 @@ internal sealed class PeerTombstones(TimeProvider time)
 
     private readonly ConcurrentDictionary<PeerKey, Tombstone> _tombstones = [];
 
-    /// <summary>Sets a tombstone for the peer, with exponential backoff.</summary>
+    /// <summary>
+    /// Starts a backoff period (tombstone) during which the peer is not activated on this silo. The period doubles
+    /// after repeated failures.
+    /// </summary>
     /// <param name="ran">
-    /// How long the peer ran on this silo. If it ran longer than its last tombstone lasted, the backoff is reset.
+    /// How long the peer ran on this silo. If it ran for longer than its previous backoff period, the backoff is reset.
     /// </param>
-    /// <returns>The duration of the tombstone.</returns>
+    /// <returns>The duration of the backoff period.</returns>
     public TimeSpan Lay(PeerKey key, TimeSpan ran)
     {
         TimeSpan stands = First;
@@ -31,13 +37,14 @@ internal sealed class PeerTombstones(TimeProvider time)
     }
 
     /// <summary>
-    /// Returns the remaining duration of the peer's tombstone, which is zero or negative if there is none.
+    /// Returns how long the peer is still blocked from running on this silo. The result is zero or negative if it is
+    /// not blocked.
     /// </summary>
     public TimeSpan LeftOf(PeerKey key) => _tombstones.TryGetValue(key, out Tombstone? tombstone)
         ? tombstone.Stands - time.GetElapsedTime(tombstone.LaidAt)
         : TimeSpan.Zero;
 
-    /// <summary>Returns the peers whose tombstones have not expired.</summary>
+    /// <summary>Returns the peers that are currently blocked from running on this silo.</summary>
     public IEnumerable<PeerKey> Standing() => _tombstones.Keys.Where(key => LeftOf(key) > TimeSpan.Zero);
 
     private sealed record Tombstone(long LaidAt, TimeSpan Stands);

@@ -18,7 +18,9 @@ internal enum PeerAbility
     /// <summary>The silo cannot reach the peer's database.</summary>
     NoDatabase,
 
-    /// <summary>The peer recently failed on the silo and is not retried there until its tombstone expires.</summary>
+    /// <summary>
+    /// The peer recently failed on the silo and is not retried there until its backoff period expires.
+    /// </summary>
     Tombstone,
 
     Able,

@@ -40,7 +40,8 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
 
     private async Task LookAsync(CancellationToken stopping)
     {
-        // Exclude silos that cannot reach all databases. They receive peers only through initial placement.
+        // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
+        // peers to them.
         ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.CanRunNoLess(host.Silo))];
         IReadOnlyList<PeerMove<SiloAddress>> moves = PeerPlacementPolicy.Moves(
             silo.Address, hosts, ActivePeers(),
@@ -50,15 +51,17 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
             _unevenSince = 0;
             return;
         }
-        // Wait before moving. Each move briefly costs the group a peer, and a silo that has just joined may leave
-        // again.
+        // Move peers only after the imbalance has lasted for BalanceDelay. Each move makes a peer briefly unavailable,
+        // and a silo that has just joined may leave again.
         if (_unevenSince == 0)
             _unevenSince = silo.Time.GetTimestamp();
         if (silo.Time.GetElapsedTime(_unevenSince) >= silo.Options.BalanceDelay)
             await Task.WhenAll(moves.Select(move => MoveAsync(move, stopping)));
     }
 
-    /// <summary>Returns the placement of the peers in groups whose peers are all active.</summary>
+    /// <summary>
+    /// Returns the silo on which each peer runs. Only groups whose peers are all active are included.
+    /// </summary>
     private Dictionary<PeerKey, SiloAddress> ActivePeers() => silo.RemotePeers.ActivePeers()
         .GroupBy(one => one.Key.Group).Where(group => group.Count() == silo.Locations.PeersOf(group.Key).Count)
         .SelectMany(group => group).ToDictionary();

@@ -4,11 +4,12 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Decides on which silo a peer runs. The logic is pure, so silos that decide concurrently reach the same result.
+/// Decides on which silo a peer runs. The logic is deterministic, so silos that decide concurrently reach the same
+/// result.
 /// </summary>
 /// <remarks>
-/// Invariant: no silo gets a second peer of a group while another silo has none. Subject to that, all silos get the
-/// same total number of peers.
+/// Invariant: no silo gets a second peer of a group while another silo has none. Within that constraint, all silos get
+/// the same total number of peers.
 /// </remarks>
 internal static class PeerPlacementPolicy
 {
@@ -24,8 +25,8 @@ internal static class PeerPlacementPolicy
     {
         IReadOnlyList<ZonedSilo<T>> turned = Turned(hosts, peer.Group);
         var taken = placed.Where(one => one.Key != peer.Peer).Select(one => one.Value).ToList();
-        // Other silos may be placing the other inactive peers concurrently, so simulate placing all of them in the same
-        // order.
+        // Other silos may be placing the group's other inactive peers concurrently. Simulate placing all inactive peers
+        // in the same order, so that all silos reach consistent decisions.
         foreach (PeerId next in peers)
         {
             if (next != peer.Peer && placed.ContainsKey(next))
@@ -39,7 +40,10 @@ internal static class PeerPlacementPolicy
         throw new ArgumentException($"Peer {peer} does not belong to the group.", nameof(peer));
     }
 
-    /// <summary>Returns whether the silo is among those with the fewest other peers of the group.</summary>
+    /// <summary>
+    /// Returns whether the peer may be placed on the silo. It may if no other silo runs fewer of the group's other
+    /// peers.
+    /// </summary>
     public static bool MayHave<T>(
         T silo, PeerId peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
         where T : notnull
@@ -49,9 +53,9 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// Returns the peers that a silo should move now, at most one per group. Groups with several peers on one silo and
-    /// none on another come first. If there are no such groups, peers move from the silo with the most peers to the
-    /// silo with the fewest.
+    /// Returns the peers that a silo should move to other silos now, at most one per group. The first priority is to
+    /// fix groups that have several peers on one silo and none on another. If there are no such groups, peers move from
+    /// the silo with the most peers to the silo with the fewest.
     /// </summary>
     /// <param name="placed">All peers of the groups that may be moved.</param>
     /// <param name="leads">Returns whether a peer is a leader. Leaders are moved last.</param>
@@ -73,13 +77,14 @@ internal static class PeerPlacementPolicy
             if (giver.Silo.Equals(own) && moves.Count < most)
                 Move(group, Turned(hosts, group.Group).Where(host => On(host, group.Taken) == 0));
         }
-        // Only one silo moves peers at a time, which is the first of those with the most peers.
+        // Only the silo with the most peers moves any. If several silos are tied, the first one in the list does.
         if (!isApart || hosts.Count == 0 || !hosts.MaxBy(host => totals[host.Silo])!.Silo.Equals(own))
             return moves;
         while (moves.Count < most)
         {
             ZonedSilo<T> least = hosts.MinBy(host => totals[host.Silo])!;
-            // Stop at the average, because other overloaded silos also move peers.
+            // Stop when this silo is down to the average number of peers, because other overloaded silos will also move
+            // peers to the same targets.
             if (totals[own] <= totals.Values.Sum() / hosts.Count || totals[own] - totals[least.Silo] < DifferenceMin
                 || groups.Where(group => IsAsGood(group, least)).MinBy(group => leads(group.Of(own)[0])) is not { } next)
             {
@@ -111,8 +116,8 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// Returns the silo that must give up a peer of the group, which is the first of those with the most. Returns
-    /// <see langword="null"/> if the group is spread evenly enough.
+    /// Returns the silo that must move one of the group's peers away, which is the first silo with the most peers of
+    /// the group. Returns <see langword="null"/> if the group is spread evenly enough.
     /// </summary>
     private static ZonedSilo<T>? Giver<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => hosts.Any(host => On(host, taken) == 0)

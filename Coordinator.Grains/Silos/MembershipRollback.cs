@@ -6,12 +6,13 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Reads the membership table and repairs it after a restore or a lossy failover. Orleans ignores a table whose version
-/// is not higher than the one it knows, so running silos would never see the silos that start after the restore.
+/// Reads the Orleans membership table, and repairs it if it was rolled back by a database restore or a lossy failover.
+/// Orleans ignores a table whose version is not higher than the one it knows, so running silos would otherwise never
+/// see the silos that start after the restore.
 /// </summary>
 /// <remarks>
-/// Invariant: a member gets either a table that agrees with its view or a table with a higher version. If the table has
-/// lost the member's join, the returned table lists the member as dead, and the silo must restart.
+/// Invariant: the returned table either agrees with this silo's membership view or has a higher version. If the table
+/// no longer records that this silo joined, the returned table lists this silo as dead, and the silo must restart.
 /// </remarks>
 /// <param name="currentView">
 /// Returns the current membership view of Orleans, which includes changes received by gossip.
@@ -20,7 +21,8 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
 {
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken)
     {
-        // The view is taken before the read. Otherwise a concurrent change would look like a rollback.
+        // Get the current membership view before reading the table. In the opposite order, a concurrent membership
+        // change would look like a rollback.
         ClusterMembershipSnapshot view = currentView();
         MembershipTableData stored = await table.ReadAllAsync(cancellationToken);
         MemberStatus status = view.Members.GetValueOrDefault(own.SiloAddress)?.Status ?? MemberStatus.None;
@@ -40,8 +42,9 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
     }
 
     /// <summary>
-    /// Returns whether the table is older than the view. Equal versions are also compared by content, because silos
-    /// that join after a restore can raise the table to exactly the view's version.
+    /// Returns whether the stored membership table is older than this silo's membership view. If their versions are
+    /// equal, their contents are compared too, because silos that join after a restore can raise the table to exactly
+    /// the view's version.
     /// </summary>
     private static bool IsBehind(MembershipTableData stored, ClusterMembershipSnapshot view) =>
         stored.Version.Version < view.Version.Value
@@ -70,7 +73,8 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
             return table.UpdateRowAsync(row, etag, next, cancellationToken);
         }
 
-        // Do not restore the row as active. Other silos may already treat this silo as dead, and its key is lost too.
+        // Insert this silo's missing row as dead, not as active. Other silos may already treat this silo as dead, and
+        // the rollback may have removed its instance key too.
         DateTime now = TimeProvider.System.GetUtcNow().UtcDateTime;
         MembershipEntry dead = new()
         {

@@ -25,8 +25,8 @@ public static class MembershipSettings
     private static readonly TimeSpan Response = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(5);
 
-    // The limit is 35 s, because silos of the first Coordinator version write a heartbeat only every 30 s, and a silo
-    // that is considered stale is not notified of new silos.
+    // Seven missed heartbeats at 5 s each allow 35 s. The limit must exceed 30 s, which is the heartbeat interval of
+    // the first Coordinator version. A silo that is considered stale is not notified of new silos.
     private const int MissedSignsOfLife = 7;
 
     /// <summary>The interval at which a silo writes its IAmAlive heartbeat to the membership table.</summary>
@@ -54,22 +54,24 @@ public static class MembershipSettings
         builder.Services.Configure<ClusterMembershipOptions>(options =>
         {
             options.ProbeTimeout = Probe;
-            // Disable the adaptive probe timeout. It halves the time for three missed probes, so that a silo that
-            // pauses for 2.3 s is declared dead.
+            // Disable Orleans' adaptive probe timeout. It can halve the time that three missed probes take, and a silo
+            // that pauses for only 2.3 s would then be declared dead.
             Property(ProbeTimeoutMin)?.SetValue(options, Probe);
             Property(ProbeTimeoutMax)?.SetValue(options, Probe);
-            // A silo that was declared dead without being notified finds out on the next refresh.
+            // A silo that was declared dead without being notified learns of it the next time that it reads the
+            // membership table.
             options.TableRefreshTimeout = Refresh;
-            // The vote of a silo that misses this many heartbeats is no longer required. A sole surviving silo can then
-            // declare the others dead, and a starting silo waits for them no longer than that.
+            // When a silo has missed this many heartbeats, its vote is no longer required to declare another silo dead.
+            // A sole surviving silo can then declare the other silos dead. This is also the longest time that a
+            // starting silo waits for failed silos.
             options.IAmAliveTablePublishTimeout = SignOfLife;
             options.NumMissedTableIAmAliveLimit = MissedSignsOfLife;
             options.NumMissedProbesLimit = MissedProbes;
             options.NumVotesForDeathDeclaration = Votes;
             Property(ConnectionCheck)?.SetValue(options, false);
-            // In Orleans up to 10.4, an indirect probe of a paused silo reports only after its requester has timed out,
-            // so the result is ignored and detection can take 30 s. Without indirect probes, the two votes come from
-            // two silos' direct probes.
+            // In Orleans up to 10.4, the result of an indirect probe of a paused silo arrives after the requesting silo
+            // has timed out. The result is ignored, and detecting the failure can take 30 s. Without indirect probes,
+            // the two required votes come from the direct probes of two silos.
             options.EnableIndirectProbes = false;
         });
         builder.Services.Configure<SiloMessagingOptions>(options => options.ResponseTimeout = Response);
@@ -79,7 +81,7 @@ public static class MembershipSettings
 
     private static void Observe(IServiceCollection services)
     {
-        // Orleans uses the last registration.
+        // Wrap the last IMembershipTable registration, because that is the one that Orleans uses.
         if (services.LastOrDefault(one => one.ServiceType == typeof(IMembershipTable)) is not { } known)
             return;
         services.TryAddSingleton(_ => new SiloSigns(TimeProvider.System));
@@ -88,7 +90,8 @@ public static class MembershipSettings
             var table = (IMembershipTable)(known.ImplementationInstance ?? known.ImplementationFactory?.Invoke(provider)
                 ?? ActivatorUtilities.CreateInstance(provider, known.ImplementationType!));
             ILocalSiloDetails own = provider.GetRequiredService<ILocalSiloDetails>();
-            // The membership service depends on this table, so it is resolved at the first read.
+            // Resolve the membership service lazily to avoid a circular dependency, because that service depends on
+            // this table.
             Lazy<IClusterMembershipService> membership = new(provider.GetRequiredService<IClusterMembershipService>);
             MembershipRollback rollback = new(table, own, () => membership.Value.CurrentSnapshot, OrleansLog.For<MembershipRollback>(provider));
             return new ObservedMembershipTable(

@@ -4,11 +4,12 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Wraps the application's membership table, and passes all reads and writes through <see cref="SiloSigns"/>.
+/// Wraps the application's Orleans membership table so that wrong clocks cannot cause silos to be declared dead. All
+/// reads and writes pass through <see cref="SiloSigns"/>.
 /// </summary>
 /// <remarks>
-/// Invariant: the stored rows are the same as an ordinary silo would store, except for the process mark after the host
-/// name and for votes beyond those required to declare a silo dead.
+/// Invariant: the stored rows are the same as an ordinary silo would store, with two exceptions. A process identifier
+/// is appended to the host name, and votes beyond those required to declare a silo dead are omitted.
 /// </remarks>
 /// <param name="votesForDeath">The number of votes that declare a silo dead.</param>
 internal sealed class ObservedMembershipTable(IMembershipTable table, MembershipRollback rollback, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)

@@ -1,8 +1,9 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Counts the grain calls that must complete before a silo announces that it is stopping. After that announcement, the
-/// last silo cannot place grains, and Orleans logs an error for each call that needs one. This type is thread-safe.
+/// Counts the grain calls that must complete before a silo announces that it is stopping. If it is the last silo,
+/// Orleans cannot place grains after that announcement and logs an error for each call that would activate a grain.
+/// This type is thread-safe.
 /// </summary>
 internal sealed class OpenCalls
 {

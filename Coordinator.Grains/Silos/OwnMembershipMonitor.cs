@@ -9,13 +9,15 @@ namespace Coordinator.Grains;
 /// unresponsive for a few seconds. A silo that was only paused learns of this when it next reads the membership table,
 /// which can take a minute.
 /// </summary>
-/// <remarks>Invariant: after such a pause, the silo is not ready until it has read the table.</remarks>
+/// <remarks>
+/// Invariant: after a long pause, the silo does not report itself as ready until it has read the membership table.
+/// </remarks>
 internal sealed class OwnMembershipMonitor(
     IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger log)
 {
     /// <summary>
-    /// The longest pause that needs no membership check. It is shorter than the time after which an unresponsive silo
-    /// is declared dead.
+    /// The longest time for which the process can be paused without having to check its cluster membership afterward.
+    /// It is shorter than the time after which an unresponsive silo is declared dead.
     /// </summary>
     internal static readonly TimeSpan StillMax = TimeSpan.FromSeconds(2);
 

@@ -19,12 +19,15 @@ internal interface IPeersHereService : IGrainService
     /// <param name="since">The version of the last applied response, or 0 if there is none.</param>
     /// <returns>A serialized <c>SiloFacts</c> message with the changes since that version.</returns>
     [Alias("Tell")]
-    [ResponseTimeout("00:00:03")] // An unresponsive silo is declared dead within this time.
+    // A longer timeout is not needed, because an unresponsive silo is declared dead within this time.
+    [ResponseTimeout("00:00:03")]
     Task<byte[]> TellAsync(long since);
 
-    /// <summary>Checks from the called silo whether another silo's process is gone.</summary>
-    /// <param name="silo">The other member, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
-    /// <returns><see langword="true"/> if that silo's machine also refuses connections from the called silo.</returns>
+    /// <summary>
+    /// Makes the called silo try to connect to a third silo, to confirm that the third silo's process has exited.
+    /// </summary>
+    /// <param name="silo">The silo to check, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
+    /// <returns><see langword="true"/> if the called silo also gets a "connection refused" error.</returns>
     [Alias("IsDeserted")]
     [ResponseTimeout("00:00:03")]
     Task<bool> IsDesertedAsync(string silo);

@@ -8,11 +8,13 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
-/// <summary>The latest reports of the other silos about their peers. This type is thread-safe.</summary>
+/// <summary>
+/// Stores the latest status that the other silos have reported about their peers. This type is thread-safe.
+/// </summary>
 /// <remarks>
 /// Invariants: the peers of an unreachable silo count as active, with an unknown status, until the silo leaves the
-/// cluster. If two silos report the same peer, the later activation wins. Peers of another cluster are ignored,
-/// although they have the same IDs.
+/// cluster. If two silos report the same peer, the later activation wins. Peers of another Coordinator cluster are
+/// ignored, even though they use the same peer IDs.
 /// </remarks>
 internal sealed class RemotePeerReports(OrleansGroups silo)
 {
@@ -20,8 +22,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     private readonly Dictionary<SiloAddress, View> _views = [];
 
     /// <summary>
-    /// Returns the version of the last response applied from the silo. Returns 0 if there is none or the silo had not
-    /// found its cluster yet, because only a full report contains the cluster ID.
+    /// Returns the version of the last status report that was applied from the silo, so that only later changes are
+    /// requested. Returns 0 to request a full report if there is no earlier report or the silo's cluster ID is still
+    /// unknown. Only a full report contains the cluster ID.
     /// </summary>
     public long VersionOf(SiloAddress other)
     {
@@ -46,11 +49,12 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         {
             if (!_views.TryGetValue(other, out View? view))
                 _views[other] = view = new View();
-            // Ignore the peers of another cluster. According to its membership, the local peers would have left their
-            // groups, and their rows would be deleted.
+            // Ignore the peers of a silo that runs a different cluster. The local peers are not in that cluster's
+            // membership, so they would appear to have left their groups and their rows would be deleted.
             if (facts is not null && (facts.Partial ? view.ClusterId : facts.ClusterId) is { IsEmpty: false } cluster && !IsOwn(cluster))
             {
-                // This happens if two silos started at the same time and neither saw the other's cluster.
+                // Log the conflict. Two clusters can exist if two silos started at the same time and neither saw the
+                // other's cluster.
                 if (!facts.Partial && view.ClusterId != cluster && silo.Founded.IsCompletedSuccessfully)
                     silo.TellOfOther(other, new Guid(cluster.Span));
                 facts.Groups.Clear();
@@ -89,7 +93,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
             return [.. _views.Where(one => one.Value is { IsReached: true, Facts.Stopping: false }).Select(one => one.Key)];
     }
 
-    /// <summary>Returns all members that have reported, whether or not they are currently reachable.</summary>
+    /// <summary>
+    /// Returns all other silos that this silo has queried, whether or not they are currently reachable.
+    /// </summary>
     public IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> Silos()
     {
         lock (_gate)
@@ -139,7 +145,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)
         .Select(view => (view.Key, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
-        // A peer without a state is active but not running yet.
+        // Skip reports without a state, which describe a peer whose grain is active but that is not running yet.
         .Where(told => told.Fact is { State.Length: > 0 })
         .OrderByDescending(told => told.Fact!.Epoch)
         .Select(told => new RemotePeer(told.Key, told.Stopping, told.Fact!))
@@ -149,7 +155,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     {
         public bool IsReached { get; set; }
 
-        /// <summary>The last response, which lists only the groups that had changed.</summary>
+        /// <summary>The silo's last status report. A partial report lists only the groups that had changed.</summary>
         public SiloFacts Facts { get; private set; } = new();
 
         public Dictionary<int, GroupFact[]> Groups { get; } = [];
@@ -162,8 +168,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         public GroupFact? Of(PeerKey key) =>
             Groups.TryGetValue(key.Group, out GroupFact[]? facts) ? Array.Find(facts, fact => fact.PeerId == key.Peer.Value) : null;
 
-        /// <summary>Applies a response.</summary>
-        /// <returns>The groups that the response mentions.</returns>
+        /// <summary>Applies a full or partial status report from the silo.</summary>
+        /// <returns>The groups that the report mentions.</returns>
         public IReadOnlyCollection<int> Take(SiloFacts facts)
         {
             if (!facts.Partial)

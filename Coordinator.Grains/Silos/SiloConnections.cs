@@ -10,8 +10,8 @@ namespace Coordinator.Grains;
 internal sealed class SiloConnections(TimeProvider time)
 {
     /// <summary>
-    /// Connections shorter than this are ignored. Silos open such connections to check whether another silo is
-    /// listening, and each check would otherwise trigger more checks.
+    /// Connections that close sooner than this are ignored. Silos open short connections to check whether another silo
+    /// is listening, and each check would otherwise trigger more checks.
     /// </summary>
     private static readonly TimeSpan DialMax = TimeSpan.FromSeconds(1);
 
@@ -29,7 +29,8 @@ internal sealed class SiloConnections(TimeProvider time)
     internal void Follow(IConnectionBuilder connections) => connections.Use(next => async connection =>
     {
         long startedAt = time.GetTimestamp();
-        // Use the closed token, because Orleans returns from the call long after the connection has closed.
+        // Register on ConnectionClosed instead of waiting for next() to return, because Orleans returns from that call
+        // long after the connection has closed.
         using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => TellEnd(startedAt), null);
         await next(connection);
     });

@@ -5,10 +5,12 @@ using Orleans.Runtime;
 
 namespace Coordinator.Grains;
 
-/// <summary>Declares a silo dead when connections to it are refused.</summary>
+/// <summary>
+/// Declares a silo dead when connecting to it fails with "connection refused" and the failure is confirmed.
+/// </summary>
 /// <remarks>
-/// Invariant: a silo never decides this alone, unless the other silo's process ran on the same machine and has exited.
-/// Without a confirmation, the decision is left to the Orleans probes.
+/// Invariant: a second silo must confirm the failure, unless the failed silo's process ran on this machine and has
+/// exited. Without a confirmation, the decision is left to the Orleans probes.
 /// </remarks>
 internal sealed class SiloDeaths(
     SiloSigns signs, PeersHereClient others, IClusterMembershipService membership, TimeProvider time, ILogger log)
@@ -24,8 +26,8 @@ internal sealed class SiloDeaths(
     private readonly ConcurrentDictionary<SiloAddress, bool> _told = [];
 
     /// <summary>
-    /// Declares the silo dead if its failure is confirmed. Call this method again while the silo is still listed,
-    /// because the membership table can be unavailable.
+    /// Declares the silo dead if its failure is confirmed. Call this method repeatedly for as long as the silo is still
+    /// listed as a member, because updating the membership table can fail.
     /// </summary>
     /// <param name="live">The other members, which may include the suspected silo.</param>
     public async Task DeclareAsync(SiloAddress refusing, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)

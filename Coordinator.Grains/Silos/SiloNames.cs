@@ -17,7 +17,9 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     /// </summary>
     public SiloReport Report { get; set; } = new() { Program = ProgramVersion.Number };
 
-    /// <summary>Adds this silo's name, URL and operator information to its report.</summary>
+    /// <summary>
+    /// Adds this silo's name, URL and the information for operators to a status report that is sent to other silos.
+    /// </summary>
     public void Introduce(SiloFacts facts)
     {
         facts.Report = Report;

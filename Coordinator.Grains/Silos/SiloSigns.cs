@@ -6,19 +6,20 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Tracks each silo's heartbeats in the membership table independently of wall clocks. This type is thread-safe.
+/// Tracks each silo's heartbeats in the Orleans membership table independently of wall clocks. This type is
+/// thread-safe.
 /// </summary>
 /// <remarks>
-/// Orleans compares the time that a silo wrote with the local clock, and does not require the vote of a silo that
-/// appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
-/// <para>Invariants: a silo counts as stale only after this silo has seen its heartbeat unchanged for
+/// Orleans compares the heartbeat time that a silo wrote with the local clock, and does not require the vote of a silo
+/// that appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
+/// <para>Invariants: another silo counts as stale only after this silo has seen that silo's heartbeat unchanged for
 /// <see cref="WatchedMin"/>. Time during which this silo did not read the table is not counted.</para>
 /// </remarks>
 internal sealed class SiloSigns(TimeProvider time)
 {
     /// <summary>
-    /// The minimum observation time before a silo counts as stale, which is two missed heartbeats regardless of any
-    /// clock.
+    /// The minimum time for which a silo's heartbeat must be seen unchanged before the silo counts as stale. It equals
+    /// two heartbeat intervals and does not depend on any wall clock.
     /// </summary>
     public static readonly TimeSpan WatchedMin = 2 * MembershipSettings.SignOfLife;
 
@@ -26,8 +27,10 @@ internal sealed class SiloSigns(TimeProvider time)
     private readonly Dictionary<SiloAddress, Sign> _signs = [];
     private long? _readAt;
 
-    /// <summary>Records the stored rows.</summary>
-    /// <param name="isWhole">Whether the data is the whole table, so that missing silos have been removed.</param>
+    /// <summary>Records the rows that were read from the membership table.</summary>
+    /// <param name="isWhole">
+    /// Whether the data is the whole table, in which case silos that are missing from it are forgotten.
+    /// </param>
     /// <returns>The same rows for Orleans, with their times converted to this silo's clock.</returns>
     public MembershipTableData Take(MembershipTableData stored, bool isWhole)
     {
@@ -53,12 +56,15 @@ internal sealed class SiloSigns(TimeProvider time)
         }
     }
 
-    /// <summary>Returns a copy of this silo's new row with the process mark appended to the host name.</summary>
+    /// <summary>
+    /// Returns a copy of this silo's new membership row, with the identifier of this process appended to the host name.
+    /// </summary>
     public static MembershipEntry Mark(MembershipEntry own) =>
         Copy(own, $"{own.HostName} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
 
     /// <summary>
-    /// Prepares a row that Orleans changed for writing, by replacing the converted values with the stored ones.
+    /// Prepares a membership row that Orleans has changed for writing. The host name and times that <see cref="Take"/>
+    /// converted are replaced with the originally stored values.
     /// </summary>
     /// <param name="own">This silo's address. Only this silo's row keeps its new heartbeat time.</param>
     public MembershipEntry Restore(MembershipEntry changed, SiloAddress own)
@@ -74,13 +80,13 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Trims the votes against a silo to fewer than are required to declare it dead, and removes this silo's vote,
-    /// which is cast again each time.
+    /// Reduces the votes against a silo to fewer than are required to declare it dead. This silo's own vote is removed,
+    /// because Orleans casts it again each time.
     /// </summary>
     /// <remarks>
-    /// With clock skew, the second voter may have treated the first vote as expired. Orleans treats a silo that has
-    /// enough votes but is not dead as an internal error and terminates the process. One wrong clock would then
-    /// terminate all other silos.
+    /// With clock skew, a row can have enough votes without being marked dead, because the second voter treated the
+    /// first vote as expired. Orleans treats such a row as an internal error and terminates the process. One wrong
+    /// clock would then terminate all other silos.
     /// </remarks>
     public static void LeaveUndecided(MembershipEntry told, SiloAddress own, int votesForDeath)
     {
@@ -131,8 +137,9 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Estimates the age of a heartbeat on first sight from the wall clocks, so that a silo that has been gone for
-    /// hours is not waited for long. The estimate is capped, so that a live silo has time to write another heartbeat.
+    /// Estimates from the wall clocks how old a silo's heartbeat is when its row is first read. This avoids a long wait
+    /// for a silo that has been gone for hours. The estimate is capped, so that a live silo has time to write another
+    /// heartbeat before it counts as stale.
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {
@@ -170,8 +177,8 @@ internal sealed class SiloSigns(TimeProvider time)
         public bool IsRenewed { get; private set; }
 
         /// <summary>
-        /// The silo's process mark, or <see langword="null"/> if the row was written by a version that does not store
-        /// one.
+        /// The identifier of the silo's process, or <see langword="null"/> if the membership row was written by a
+        /// version that does not store one.
         /// </summary>
         public string? Process => Stored.HostName?.Split(' ') is [_, var process] ? process : null;
 

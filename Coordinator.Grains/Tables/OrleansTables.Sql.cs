@@ -163,8 +163,8 @@ public static partial class OrleansTables
         // Status 6 is Dead. Other rows are kept, because a joining silo may just be slow.
         ("CleanupDefunctSiloEntriesKey",
             "DELETE FROM member WHERE deployment = @DeploymentId AND alive_at < @IAmAliveTime AND status = 6"),
-        // Providers that support this query use it instead of the previous one. It deletes one row that the provider
-        // selected, unless the row has changed since.
+        // Orleans providers that support this query use it instead of CleanupDefunctSiloEntriesKey. It deletes the row
+        // of one dead silo, unless the row has changed since the provider read it.
         ("CleanupDefunctSiloEntryKey",
             $"""
             DELETE FROM member WHERE {OneMember} AND status = 6 AND alive_at = @IAmAliveTime AND started_at = @StartTime
@@ -202,7 +202,8 @@ public static partial class OrleansTables
 
         ("ReadFromStorageKey",
             $"SELECT payload AS PayloadBinary, version AS Version FROM grain_state WHERE {OneState}"),
-        // If another writer was first, no row is returned, which the provider treats as a conflict.
+        // If another writer changed the row first, the query returns no row, which the Orleans provider treats as a
+        // conflict.
         ("WriteToStorageKey",
             $"""
             WITH changed AS (

@@ -31,9 +31,9 @@ public static partial class OrleansTables
     {
         NpgsqlConnectionStringBuilder builder = ConnectionStringReader.Read(connectionString);
         builder.SearchPath = Schema;
-        // Limit the pool, because the providers use one connection per query, and silos that take over many peers would
-        // exhaust the server's connections. ContainsKey cannot be used here, because it returns true for every known
-        // keyword.
+        // Limit the pool size, because the providers use one connection per query, and silos that take over many peers
+        // would exhaust PostgreSQL's connections. ShouldSerialize detects an explicitly configured value, whereas
+        // ContainsKey returns true for every known keyword.
         if (!builder.ShouldSerialize(PoolSizeKey))
             builder.MaxPoolSize = ConnectionsMax;
         return builder.ConnectionString;
@@ -46,17 +46,21 @@ public static partial class OrleansTables
     internal static NpgsqlDataSource Source(string connectionString, NpgsqlDataSource? application)
     {
         NpgsqlConnectionStringBuilder builder = new(ConnectionString(connectionString)) { Multiplexing = false };
-        // The pool settings in the connection string were meant for the application's own connections.
+        // If the connection string comes from the application's data source, override its pool settings, which were
+        // meant for the application's own connections.
         if (application is not null)
             (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, ConnectionsMax);
-        // Without a limit, a busy connection would stay with a database that was made read-only and replaced.
+        // Limit the connection lifetime. Otherwise, a busy connection would stay connected to a database that was made
+        // read-only and replaced.
         if (!builder.ShouldSerialize(LifetimeKey))
             builder.ConnectionLifetime = LifetimeSeconds;
         return ConnectionSettings.Source(builder.ConnectionString, application);
     }
 
-    /// <summary>A data source for occasional queries, which keeps no connection open. The caller disposes it.</summary>
-    /// <inheritdoc cref="Source" path="/param"/>
+    /// <summary>
+    /// Creates a data source for occasional queries, which keeps no connection open. The caller disposes it.
+    /// &lt;inheritdoc cref="Source" path="/param"/&gt;
+    /// </summary>
     internal static NpgsqlDataSource UnpooledSource(string connectionString, NpgsqlDataSource? application)
     {
         NpgsqlConnectionStringBuilder builder = new(ConnectionString(connectionString)) { Pooling = false, Multiplexing = false };
@@ -88,14 +92,16 @@ public static partial class OrleansTables
     {
         await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync(cancellationToken);
-        // Without this timeout, the server would keep the lock of a failed machine until it detected the failure.
+        // If this machine fails during the installation, the timeout releases the advisory lock. Otherwise, PostgreSQL
+        // would keep the lock until it detected the broken connection.
         await ExecuteAsync(connection, "SET LOCAL idle_in_transaction_session_timeout = '5s'", cancellationToken);
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})", cancellationToken);
         // Check first, because CREATE SCHEMA IF NOT EXISTS fails for a role without the CREATE privilege even if the
         // schema exists.
         await ExecuteAsync(
             connection, $"DO $$ BEGIN IF to_regnamespace('{Schema}') IS NULL THEN CREATE SCHEMA {Schema}; END IF; END $$", cancellationToken);
-        // If a pooler dropped the search path, the tables would be created in the application's schema.
+        // Verify the search path. If a connection pooler dropped it, the tables would be created in the application's
+        // schema.
         await using (var where = new NpgsqlCommand("SELECT current_schema()", connection))
         {
             if (await where.ExecuteScalarAsync(cancellationToken) is not Schema)

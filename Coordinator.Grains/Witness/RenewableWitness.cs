@@ -8,13 +8,16 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The durability marker of a single-peer group. It consists of a row in the peer's own database and, if the machine
-/// keeps one, a file. The row is rolled back together with the peer, but its recorded server identity then differs from
-/// the actual one. The file detects what the row cannot, which is a rollback of the whole server.
+/// The durability marker of a single-peer group, which is used to detect a database rollback. It consists of a row in
+/// the peer's own database and an optional file on this machine.
 /// </summary>
 /// <remarks>
-/// A second row, with peer ID 0, stores the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column. Earlier
-/// versions never read or overwrite that row, so it needs no schema step and stays valid while they run the peer.
+/// A restore or failover rolls the row back together with the peer, but is detected because the server identity in the
+/// row then differs from the actual one. A rollback of the whole PostgreSQL server keeps that identity and is detected
+/// only by the file.
+/// <para>A second row, with peer ID 0, stores the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column.
+/// Earlier versions never read or overwrite that row, so it needs no schema step and stays valid while they run the
+/// peer.</para>
 /// </remarks>
 /// <param name="folder">The directory of the file, or <see langword="null"/> if the machine keeps no file.</param>
 internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IWitness
@@ -25,8 +28,8 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
     private long _epochInRow = -1;
     private long _originInRow;
 
-    /// <summary>Reads the row and the file, and merges them.</summary>
-    /// <returns>The merged marker, whose database moment comes from the row.</returns>
+    /// <summary>Reads the durability marker from the row and from the file, and merges the two.</summary>
+    /// <returns>The merged marker. Its database identity and WAL position come from the row.</returns>
     public async Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken)
     {
         StorageWitness? stored = await _row.ReadAsync(cancellationToken);
@@ -47,8 +50,8 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
     }
 
     /// <summary>
-    /// Updates the marker. The row is written only once per activation, because its record of individual writes would
-    /// be rolled back with them.
+    /// Updates the durability marker. The row is written only once per activation. Recording each write in the row
+    /// would be useless, because a rollback would undo the row together with those writes.
     /// </summary>
     public async Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken)
     {
@@ -72,7 +75,8 @@ internal sealed class RenewableWitness(WitnessTable table, PeerKey key, Guid sto
     }
 
     /// <summary>
-    /// Stores the origin. The epoch prevents a late write of an earlier activation from overwriting it.
+    /// Stores the <see cref="DatabaseMoment.Origin"/>, which distinguishes the database from a logical copy. The epoch
+    /// is stored with it, so that a late write of an earlier activation cannot overwrite it.
     /// </summary>
     private async Task WriteOriginAsync(long epoch, long origin, CancellationToken cancellationToken)
     {

@@ -12,7 +12,10 @@ internal sealed class TableWitness(WitnessTable table, PeerKey key, Guid storage
     public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) =>
         table.ReadAsync(key, storageId, cancellationToken);
 
-    /// <summary>Writes the lowest possible mark, so that a mark from any activation is kept.</summary>
+    /// <summary>
+    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
+    /// recorded is kept.
+    /// </summary>
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
         WriteAsync(new StorageWitness(new StorageMark(storageId, 0, 0), moment), cancellationToken);
 

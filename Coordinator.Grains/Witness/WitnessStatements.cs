@@ -7,11 +7,14 @@ using Npgsql;
 
 namespace Coordinator.Grains;
 
-/// <summary>The SQL statements of the <see cref="WitnessTable"/>.</summary>
+/// <summary>
+/// The SQL statements that read and write durability markers for the <see cref="WitnessTable"/>. A marker consists of a
+/// storage position (the mark) and an optional finding of data loss (the verdict).
+/// </summary>
 /// <remarks>
-/// Invariants: each storage ID has its own row, so a peer's earlier storage is not affected. A mark is overwritten only
-/// by a mark that covers it, and a verdict is never overwritten. Neither a late write from a dead silo nor rolled-back
-/// storage can therefore erase evidence. The mark and the verdict have separate checksums, because they can be written
+/// Invariants: each storage ID has its own row, so a peer's earlier storage is not affected. A mark never moves
+/// backward, and a verdict is never overwritten. Therefore, neither a late write from a dead silo nor rolled-back
+/// storage can erase evidence. The mark and the verdict have separate checksums, because they can be written
 /// independently.
 /// </remarks>
 internal static class WitnessStatements
@@ -42,9 +45,9 @@ internal static class WitnessStatements
             : throw new CorruptRowException($"table {Table}, peer {key}, storage {storageId}: checksum mismatch");
     }
 
-    /// <summary>Writes the markers atomically.</summary>
+    /// <summary>Writes the durability markers atomically.</summary>
     /// <param name="rows">The markers, without duplicates.</param>
-    /// <returns>The marks that the rows now contain.</returns>
+    /// <returns>The storage positions that the rows now contain.</returns>
     public static async Task<StorageMark[]> WriteAsync(
         NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
@@ -58,7 +61,7 @@ internal static class WitnessStatements
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; await reader.ReadAsync(); i++)
             held[i] = new StorageMark(rows[i].Witness.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
-        // The commit is confirmed only at the end of the response.
+        // Read to the end of the results, because PostgreSQL confirms the commit only there.
         await reader.NextResultAsync();
         return held;
     }
@@ -96,7 +99,8 @@ internal static class WitnessStatements
     }
 
     /// <summary>
-    /// Builds the command that stores the verdicts. It must follow the command for the marks, which locks the rows.
+    /// Builds the command that stores the findings of data loss (verdicts). It must run after the command from
+    /// <see cref="Marks"/>, which locks the rows.
     /// </summary>
     private static NpgsqlBatchCommand Verdicts(IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
@@ -113,7 +117,7 @@ internal static class WitnessStatements
         return command;
     }
 
-    /// <summary>Builds the query that returns the stored marks in the order of the given rows.</summary>
+    /// <summary>Builds the query that returns the recorded storage positions in the order of the given rows.</summary>
     private static NpgsqlBatchCommand Held(IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
     {
         var command = new NpgsqlBatchCommand(
@@ -128,8 +132,8 @@ internal static class WitnessStatements
     }
 
     /// <summary>
-    /// Returns whether any peer has voted or acknowledged an entry. A marker without any write comes from an
-    /// interrupted bootstrap.
+    /// Returns whether any peer has voted or acknowledged an entry. A durability marker that records no write was left
+    /// by an interrupted bootstrap and does not count.
     /// </summary>
     public static async Task<bool> HavePromisesAsync(NpgsqlConnection connection)
     {

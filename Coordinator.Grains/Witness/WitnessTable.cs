@@ -9,14 +9,14 @@ using Npgsql;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The table in the grain directory's database in which all silos store the durability markers of their peers (rule 4).
-/// This type is thread-safe.
+/// The table in the grain directory's database in which all silos store the durability markers of their peers (safety
+/// rule 4). This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariants: a row never moves backward, even if a write arrives late (<see cref="WitnessStatements"/>). A marker
-/// confirms only storage on another PostgreSQL server, because on the same server both would be rolled back together
-/// (but see <see cref="RenewableWitness"/>). Writes are batched, so a silo uses two connections regardless of its
-/// number of peers.
+/// Invariants: the position in a row never moves backward, even if a write arrives late (see
+/// <see cref="WitnessStatements"/>). A marker can prove that storage is intact only if the storage is on another
+/// PostgreSQL server, because on the same server both would be rolled back together. <see cref="RenewableWitness"/> is
+/// the exception. Writes are batched, so a silo uses two connections regardless of its number of peers.
 /// </remarks>
 internal sealed class WitnessTable : IAsyncDisposable
 {
@@ -50,8 +50,8 @@ internal sealed class WitnessTable : IAsyncDisposable
     }
 
     /// <param name="isOfItsOwnServer">
-    /// Whether the markers describe peers in this same database. If so, the rows keep the database moment, and the
-    /// reader is responsible for interpreting it.
+    /// Whether the markers describe peers in this same database. If so, the rows keep the PostgreSQL server's identity
+    /// and WAL position, and the caller is responsible for interpreting them.
     /// </param>
     public WitnessTable(PeerDatabaseOptions database, bool isOfItsOwnServer, TimeProvider time, ILogger log)
     {
@@ -64,9 +64,9 @@ internal sealed class WitnessTable : IAsyncDisposable
 
     public IWitness Of(PeerKey key, Guid storageId) => new TableWitness(this, key, storageId);
 
-    /// <summary>Reads a marker, or returns <see langword="null"/> if it has no row.</summary>
+    /// <summary>Reads a durability marker, or returns <see langword="null"/> if it has no row.</summary>
     /// <exception cref="CorruptRowException">
-    /// The row is corrupt. It is deleted, because the next write cannot be compared with it.
+    /// The row is corrupt. The row is deleted, so that it cannot block the next write.
     /// </exception>
     public async Task<StorageWitness?> ReadAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
@@ -92,8 +92,11 @@ internal sealed class WitnessTable : IAsyncDisposable
     public Task<bool> KnowPromisesAsync(CancellationToken cancellationToken) =>
         AskAsync(WitnessStatements.HavePromisesAsync, cancellationToken);
 
-    /// <summary>Waits until the row contains the marker or a mark that the marker does not cover.</summary>
-    /// <returns>The mark that the row contains.</returns>
+    /// <summary>
+    /// Writes a durability marker and waits for the write to commit. A later storage position that is already in the
+    /// row is kept.
+    /// </summary>
+    /// <returns>The storage position that the row now contains.</returns>
     public async Task<StorageMark> WriteAsync(PeerKey key, StorageWitness witness, CancellationToken cancellationToken)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
@@ -114,8 +117,8 @@ internal sealed class WitnessTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// Clears the database moment of a peer on the table's own server, so that the marker cannot confirm its storage.
-    /// Evidence of a rollback is kept.
+    /// Removes the server identity and WAL position from the marker of a peer that is stored on the same PostgreSQL
+    /// server as this table. The marker can then still reveal a rollback, but can no longer prove that none occurred.
     /// </summary>
     private StorageWitness ForServer(long server, StorageWitness witness) =>
         witness.Moment.System == server && !_isOfItsOwnServer ? witness with { Moment = default } : witness;
@@ -133,7 +136,8 @@ internal sealed class WitnessTable : IAsyncDisposable
             }
             catch (Exception e) when (!_stopping.IsCancellationRequested)
             {
-                // This is not a database failure, so stop only the peers in this batch.
+                // Database failures are retried, so this is an unexpected error. Fail only the writes in this batch,
+                // which stops their peers, and keep the loop running.
                 gathered.ForEach(noted => noted.Held.SetException(e));
             }
             await Task.Delay(Pause, _time, _stopping.Token);
@@ -188,8 +192,8 @@ internal sealed class WitnessTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// Retries a command for as long as the database is unavailable. An activation must wait for the result, but a
-    /// running peer continues in the meantime.
+    /// Retries a command for as long as the database is unavailable. A peer that is being activated waits for the
+    /// result, but a peer that is already running continues in the meantime.
     /// </summary>
     private async Task<T> UntilAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
@@ -201,7 +205,8 @@ internal sealed class WitnessTable : IAsyncDisposable
                 return await _connections.UseAsync(
                     async connection =>
                     {
-                        // After a switchover, a pooled connection can still lead to the old database.
+                        // Check that the database is still writable. After a switchover, a pooled connection can still
+                        // lead to the old, read-only database.
                         if (_isOfItsOwnServer)
                             await _connections.RequireWritableAsync(connection);
                         return await command(connection);
@@ -216,7 +221,9 @@ internal sealed class WitnessTable : IAsyncDisposable
         }
     }
 
-    /// <summary>A queued marker write, and the mark that the row contains afterward.</summary>
+    /// <summary>
+    /// A queued write of a durability marker, with a task that returns the storage position in the row after the write.
+    /// </summary>
     private sealed record Noted(PeerKey Key, StorageWitness Witness)
     {
         public TaskCompletionSource<StorageMark> Held { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -6,8 +6,9 @@ namespace Coordinator.Silo.Backups;
 
 /// <summary>The folder that holds all backups, each in a subfolder that is named after its creation time.</summary>
 /// <remarks>
-/// A subfolder with such a name is always complete, because it is renamed last on creation and first on deletion. Other
-/// files and backups of other clusters are never touched.
+/// A subfolder with such a name always holds a complete backup. A new subfolder gets that name only after it is
+/// written, and an old subfolder is renamed before it is deleted. Other files and backups of other clusters are never
+/// touched.
 /// </remarks>
 internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProvider time, ILogger logger)
 {
@@ -18,7 +19,8 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     private const string FirstFile = "group-0.snapshot";
 
     /// <summary>
-    /// No backup takes longer than this. An older partial backup was left behind by a silo that crashed.
+    /// The age after which a partial backup is assumed to be left over from a crashed silo and is deleted. No backup
+    /// takes this long.
     /// </summary>
     private static readonly TimeSpan PartialMax = TimeSpan.FromDays(1);
 
@@ -45,8 +47,8 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     }
 
     /// <summary>
-    /// Lists this cluster's backups, newest first. Backups dated in the future were created with a wrong clock and sort
-    /// last.
+    /// Lists this cluster's backups, newest first. Backups dated in the future sort last, because they were created
+    /// with a wrong clock.
     /// </summary>
     private IEnumerable<(string Path, DateTimeOffset MadeAt)> Backups()
     {
@@ -61,8 +63,8 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     }
 
     /// <summary>
-    /// Returns whether the backup belongs to this cluster. An unreadable backup counts as foreign and is therefore
-    /// kept.
+    /// Returns whether the backup belongs to this cluster. An unreadable backup is treated as another cluster's and is
+    /// therefore never deleted.
     /// </summary>
     private bool IsOwn(string backup)
     {

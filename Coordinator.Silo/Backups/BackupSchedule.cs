@@ -8,11 +8,12 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Backups;
 
-/// <summary>Backs up all groups whenever the newest backup is older than the backup interval.</summary>
+/// <summary>Backs up all Raft groups whenever the newest backup is older than the backup interval.</summary>
 /// <remarks>
 /// Only the silo that leads the first group creates backups. An old backup is deleted only after a new one is complete,
-/// verified and on disk. The due time is derived from the folder's contents. Silos that share the folder therefore
-/// create each backup once, and a restart or leader change neither repeats nor delays it.
+/// verified and on disk. The time of the next backup is derived from the contents of the backup folder. Silos that
+/// share the folder therefore create each backup once, and a restart or leader change neither repeats nor delays a
+/// backup.
 /// </remarks>
 internal sealed class BackupSchedule : IAsyncDisposable
 {
@@ -63,15 +64,17 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
     }
 
-    /// <summary>The error of the last attempt, or null if it did not fail.</summary>
+    /// <summary>The error message of the last backup attempt, or null if that attempt did not fail.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>Whether this silo is responsible for backups and two intervals have passed without one.</summary>
+    /// <summary>
+    /// Whether this silo is responsible for backups and the newest backup is older than twice the backup interval.
+    /// </summary>
     public bool IsOverdue => Age > Every * 2 && _isMaker();
 
     /// <summary>
-    /// Cancels a running backup and removes its files. Does not wait for the verification of a large file. A later
-    /// backup removes any leftovers.
+    /// Stops the schedule, cancels a running backup and removes its files. If the backup does not stop promptly, for
+    /// example while it verifies a large file, this method returns anyway and a later backup removes the files.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -92,7 +95,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
                     await MakeIfDueAsync();
                     Failure = null;
                 }
-                // Catch every exception. If the schedule stopped, operators would only notice when they need a backup.
+                // Catch every exception to keep the schedule running. If it stopped, operators would not notice until
+                // they needed a backup.
                 catch (Exception e) when (!_stopping.IsCancellationRequested)
                 {
                     pause = RetryDelay;
@@ -104,7 +108,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // An interrupted backup is harmless. The next leader determines from the folder whether a backup is due.
+            // An interrupted backup is harmless. The silo that leads the first group next checks the backup folder and
+            // creates a backup if one is due.
         }
     }
 
@@ -113,7 +118,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
         DateTimeOffset now = _time.GetUtcNow();
         DateTimeOffset? latest = _folder.Latest();
         Interlocked.Exchange(ref _latestTicks, latest?.UtcTicks ?? 0);
-        // A backup dated far in the future was created with a wrong clock and must not postpone the next one.
+        // Use the absolute time difference. A backup dated far in the future was created with a wrong clock and must
+        // not postpone the next backup.
         if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isMaker())
             return;
         TraversableFolder.Create(_options.Folder);
@@ -155,7 +161,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
     }
 
     /// <summary>
-    /// Downloads the snapshot from another silo. In a large cluster, not every silo hosts a peer of every group.
+    /// Downloads the group's snapshot from another silo. This is needed in a large cluster, where not every silo hosts
+    /// a peer of every group.
     /// </summary>
     private async Task FetchAsync(int group, Stream to, SavedGroup refused)
     {

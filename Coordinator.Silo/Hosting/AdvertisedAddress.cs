@@ -6,14 +6,15 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Determines the address at which other silos reach this silo if the options specify none. The default is the client
-/// address.
+/// Determines the address at which other silos reach this silo when the options do not specify one. The address is
+/// derived from the address on which the silo serves clients.
 /// </summary>
 internal static class AdvertisedAddress
 {
-    /// <summary>Returns the address to advertise.</summary>
+    /// <summary>Returns the address to advertise to other silos.</summary>
     /// <param name="listening">
-    /// The address on which the silo serves clients. A wildcard selects the machine's first network address.
+    /// The address on which the silo serves clients. If it is a wildcard address, the machine's first network address
+    /// is returned.
     /// </param>
     /// <exception cref="StartupException">The process cannot enumerate the network interfaces.</exception>
     public static IPAddress Of(IPAddress listening)

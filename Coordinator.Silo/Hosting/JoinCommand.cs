@@ -3,14 +3,14 @@ using Coordinator.Client.Settings;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Builds the command line that starts another silo on this machine: the same executable with --join and the shared
-/// options.
+/// Builds the command line that starts another silo on this machine. The command runs the same executable with --join
+/// and with the options that the silos have in common.
 /// </summary>
 internal static class JoinCommand
 {
     /// <summary>
-    /// The options that are not passed on, because they are specific to one silo, apply only to the first start or may
-    /// contain a password.
+    /// The options that are not copied to the new silo's command line, because they are specific to one silo, apply
+    /// only to the first start, or may contain a password.
     /// </summary>
     private static readonly string[] Own =
     [
@@ -21,7 +21,7 @@ internal static class JoinCommand
     ];
 
     /// <summary>
-    /// The options whose paths are made absolute, because the next silo may start in another working directory.
+    /// The options whose paths are made absolute, because the new silo may be started in another working directory.
     /// </summary>
     private static readonly string[] Paths =
     [

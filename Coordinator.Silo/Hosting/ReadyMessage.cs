@@ -8,14 +8,15 @@ using Coordinator.Silo.Orleans;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Builds the message that a silo prints when it is ready, with its address and example commands that run unmodified.
+/// Builds the message that a silo prints when it is ready. The message contains the silo's address and example commands
+/// that the user can run without editing them.
 /// </summary>
 internal static class ReadyMessage
 {
-    /// <summary>Builds the message.</summary>
+    /// <summary>Builds the ready message.</summary>
     /// <param name="container">
-    /// The silo's container, or null if it does not run in one. The reader is outside the container and must copy files
-    /// out of it.
+    /// The name of the silo's container, or null if the silo does not run in one. For a container, the message includes
+    /// commands that copy the required files to the user's machine.
     /// </param>
     public static string For(Uri address, CoordinatorOptions options, string? container = null) =>
         For(address, options, container, isPowerShell: container is null && OperatingSystem.IsWindows());
@@ -31,13 +32,16 @@ internal static class ReadyMessage
         };
         string? token = TokenFile(options);
         if (!options.RequireAuthentication || (container is not null && token != OperatorTokenFile.PathIn(options.DataFolder)))
-            token = null; // The user who mounted the token file already has the token.
+            // There is no token file to show or copy. A user who mounted a token file into the container already has
+            // the token.
+            token = null;
         // In older versions of PowerShell, "curl" is an alias for another command.
         string curl = isPowerShell ? "curl.exe -s" : "curl -s";
         // Do not rely on the system trust store, which may not contain the certificate's issuer.
         if (options.Certificate is not null)
             curl += authority is null ? "k" : $" --cacert {Named(authority)}";
-        // Windows would try a revocation check, which a file-based certificate authority does not support.
+        // On Windows, curl checks for certificate revocation by default, and the check fails with a certificate
+        // authority that is only a local file.
         if (isPowerShell && authority is not null)
             curl += " --ssl-no-revoke";
         if (options.RequireAuthentication)
@@ -67,8 +71,9 @@ internal static class ReadyMessage
     }
 
     /// <summary>
-    /// Finds the authority file that the "certificates" command writes next to the certificate. Returns null if no such
-    /// authority signed the certificate or the certificate is for another host name.
+    /// Finds the certificate authority file that the "certificates" command writes next to the server certificate.
+    /// Returns null if the file is missing, if its authority did not issue the certificate, or if the certificate is
+    /// for another host name.
     /// </summary>
     private static string? AuthorityBeside(CertificateOptions certificate, string host)
     {
@@ -106,8 +111,8 @@ internal static class ReadyMessage
     }
 
     /// <summary>
-    /// Returns the TLS option for the next silo. That silo listens on loopback, where TLS between silos is off by
-    /// default.
+    /// Returns the TLS option to append to the command that starts an additional silo. The option must be explicit,
+    /// because the new silo listens on loopback, where TLS between silos is off by default.
     /// </summary>
     private static string TlsOption(OrleansTlsMode mode) =>
         mode == OrleansTlsMode.None

@@ -16,7 +16,8 @@ using Npgsql;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Runs the process: reads the options, then opens the data folder, the port, PostgreSQL and the peers.
+/// Runs the server process. It reads the options, opens the data folder and the HTTP port, and then starts PostgreSQL
+/// and the Raft peers.
 /// </summary>
 /// <remarks>
 /// On any exit, the parts that were started are stopped in reverse order. A failure is reported in a single message.
@@ -71,7 +72,8 @@ internal sealed class SiloLifetime : IDisposable
 
             IConfiguration configuration = SiloConfiguration.Load(args);
             CoordinatorOptions options = OptionsReader.Read(configuration);
-            // Detect invalid backup files before anything is created.
+            // Open the backup to restore first, so that an invalid backup is detected before any folder or database is
+            // created.
             ClusterRestore? restore = options.Restore?.Open(options.Groups);
             await FoundingCheck.CheckAsync(options);
             ImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
@@ -98,8 +100,8 @@ internal sealed class SiloLifetime : IDisposable
     }
 
     /// <summary>
-    /// Opens the data folder. A joining silo gets a folder and a port next to those of the first silo, unless they are
-    /// configured.
+    /// Opens the data folder. By default, a silo that was started with --join gets a sibling of the first silo's data
+    /// folder and a port just above the first silo's port.
     /// </summary>
     private static DataFolder OpenFolder(IConfiguration configuration, ref CoordinatorOptions options)
     {
@@ -139,8 +141,9 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (StartupException) when (signals.Stopping.WaitHandle.WaitOne(SignalDelay))
         {
-            // A signal to the process group also kills the programs that start PostgreSQL, and their exit may be
-            // observed before the signal.
+            // A stop signal to the process group also kills the child processes that start PostgreSQL. Their failure
+            // can be observed before the signal, so the filter waits briefly for the signal and then treats the failure
+            // as a normal stop.
             _logger.Stopping(signals.Reason);
         }
         finally
@@ -210,7 +213,10 @@ internal sealed class SiloLifetime : IDisposable
             _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
     }
 
-    /// <summary>Warns if the data folder is a copy. Only a folder with its own database identifies a cluster.</summary>
+    /// <summary>
+    /// Logs a warning if the data folder was copied from another location. The check applies only if the folder
+    /// contains the silo's private database, because only then does a copy duplicate the cluster.
+    /// </summary>
     private void NoteOrigin()
     {
         if (_options is not { ConnectionString: null, Join: null })
@@ -221,7 +227,8 @@ internal sealed class SiloLifetime : IDisposable
     }
 
     /// <summary>
-    /// Applies reloaded secrets. A new key is announced to the other silos before this silo encrypts any value with it.
+    /// Applies reloaded secrets. A new encryption key is announced to the other silos before this silo encrypts any
+    /// value with it.
     /// </summary>
     private void RenewSecrets(CoordinatorOptions options)
     {
@@ -242,8 +249,8 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The monitor reports a full disk. Clients are still served, but health checks fail, so a supervisor that
-            // acts on them restarts the silo.
+            // The address file could not be updated. If the disk is full, the disk check reports that. Clients are
+            // still served, but health checks that use the file fail, so a process supervisor may restart the silo.
         }
     }
 
@@ -259,7 +266,8 @@ internal sealed class SiloLifetime : IDisposable
                 await (await Task.WhenAny(group.Failed, Task.Delay(ReadyInterval, stopping)));
             return group;
         }
-        // A silo without TLS cannot communicate with silos that require TLS, so neither side learns the cause.
+        // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error that says
+        // so. Mention TLS as a likely cause.
         catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && _options.Orleans?.Tls is OrleansTlsMode.None or OrleansTlsMode.Accept)
         {
             throw new StartupException(
@@ -322,8 +330,8 @@ internal sealed class SiloLifetime : IDisposable
         return connectionString;
     }
 
-    // Stop requests and backups first, then the peers that serve them, then PostgreSQL. Each step gets a share of the
-    // time that StopSignals allows, and each runs even if the previous step fails.
+    // Stop client requests and backups first, then the Raft peers that serve them, and then PostgreSQL. Each step gets
+    // a share of the shutdown timeout in StopSignals, and each step runs even if the previous step fails.
     private async Task StopAsync()
     {
         _manager.TellStopping();

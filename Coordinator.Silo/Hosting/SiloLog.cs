@@ -8,7 +8,7 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 internal static partial class SiloLog
 {
-    [LoggerMessage(1000, LogLevel.Information, "Data folder {Folder}")]
+    [LoggerMessage(1000, LogLevel.Information, "Using data folder {Folder}")]
     public static partial void DataFolderTaken(this ILogger logger, string folder);
 
     [LoggerMessage(1001, LogLevel.Information, "Using PostgreSQL from ConnectionStrings:Coordinator: {Server}")]
@@ -79,11 +79,11 @@ internal static partial class SiloLog
     public static partial void DiskNotSeen(this ILogger logger, string folder, string problem);
 
     [LoggerMessage(1044, LogLevel.Warning,
-        "The configuration of group {Group} uses {Size} MiB of its {Limit} MiB limit. At the limit, puts are rejected until keys are deleted")]
+        "The configuration of group {Group} uses {Size} MiB of its {Limit} MiB limit. At the limit, configuration writes are rejected until keys are deleted")]
     public static partial void ConfigurationNearlyFull(this ILogger logger, int group, long size, long limit);
 
     [LoggerMessage(1045, LogLevel.Warning,
-        "No access policy is enabled, so every admitted caller can administer this cluster. Use the operator token to install one (PUT /v1/access, or coordctl access put)")]
+        "No access policy is enabled, so every authenticated caller can administer this cluster. Use the operator token to install a policy (PUT /v1/access, or coordctl access put)")]
     public static partial void AllAdminister(this ILogger logger);
 
     [LoggerMessage(1046, LogLevel.Error,
@@ -91,10 +91,10 @@ internal static partial class SiloLog
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
     [LoggerMessage(1047, LogLevel.Warning,
-        "The cluster was restored and grants no locks until {Until:u}, because former holders may still be running. If all of them have stopped, run coordctl end-hold-back to end the grace period")]
+        "The cluster was restored and grants no locks until {Until:u}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run coordctl end-hold-back to end this grace period")]
     public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until);
 
-    [LoggerMessage(1048, LogLevel.Information, "The restored cluster grants locks again")]
+    [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again")]
     public static partial void GrantsAgain(this ILogger logger);
 
     [LoggerMessage(1049, LogLevel.Warning,
@@ -108,10 +108,10 @@ internal static partial class SiloLog
     public static partial void SecretRefused(this ILogger logger, string file, string problem);
 
     [LoggerMessage(1062, LogLevel.Warning,
-        "The data folder {Folder} is a copy of {Original}. If a server still runs there, both servers grant the same locks and tokens, and you must stop one of them. This server does not know about grants made there since the copy")]
+        "The data folder {Folder} is a copy of {Original}. If a server still uses the original folder, both servers grant the same locks and fencing tokens, and you must stop one of them. This server does not know about locks that the original server granted after the copy was made")]
     public static partial void FolderCopied(this ILogger logger, string folder, string original);
 
-    [LoggerMessage(1063, LogLevel.Information, "The servers of this cluster encrypt and authenticate their connections with automatic keys")]
+    [LoggerMessage(1063, LogLevel.Information, "The servers of this cluster encrypt and authenticate their connections with automatically generated keys")]
     public static partial void UsingAutomaticKeys(this ILogger logger);
 
     [LoggerMessage(1064, LogLevel.Warning,
@@ -128,6 +128,6 @@ internal static partial class SiloLog
     [LoggerMessage(1052, LogLevel.Warning, "The old backup {Folder} cannot be deleted: {Problem}")]
     public static partial void BackupNotDeleted(this ILogger logger, string folder, string problem);
 
-    [LoggerMessage(1053, LogLevel.Warning, "A request has been waiting for {Waited} in group {Group}. The holder may be hung")]
+    [LoggerMessage(1053, LogLevel.Warning, "A request in group {Group} has been waiting for a lock for {Waited}. The lock holder may be hung")]
     public static partial void LongWait(this ILogger logger, TimeSpan waited, int group);
 }

@@ -3,15 +3,16 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Handles Ctrl-C and other stop signals. The first signal starts a graceful shutdown. A second signal, or
-/// <see cref="Patience"/> after the first, forces the process to exit. A stop therefore always takes less than ten
-/// seconds.
+/// Handles Ctrl-C and other stop signals. The first signal starts a graceful shutdown. The process is forced to exit
+/// when a second signal arrives or when the shutdown takes longer than <see cref="Patience"/>. Stopping therefore
+/// always takes less than ten seconds.
 /// </summary>
 internal sealed class StopSignals : IDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(9);
 
-    // A launcher and a terminal may both forward the same Ctrl-C, which must count as one signal.
+    // Signals within this interval count as one, because a launcher process and a terminal may both forward the same
+    // Ctrl-C.
     private static readonly TimeSpan SameSignal = TimeSpan.FromMilliseconds(500);
 
     private const int InterruptNumber = 2; // SIGINT and SIG_DFL have the same values on Linux and macOS.
@@ -95,8 +96,8 @@ internal sealed class StopSignals : IDisposable
         _force();
     }
 
-    // A shell starts background jobs with SIGINT ignored, and .NET preserves that. A SIGINT sent to a silo is
-    // intentional, so restore the default.
+    // A shell starts background jobs with SIGINT ignored, and .NET keeps that setting. Restore the default handler, so
+    // that a silo in the background can still be stopped with SIGINT.
     private static void HeedInterrupts()
     {
         if (!OperatingSystem.IsWindows())

@@ -20,7 +20,7 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>
 /// The silo's HTTP server. It starts before everything else, so that a port conflict is detected first. Until
-/// <see cref="Serve"/> is called, it reports that it is live but not ready.
+/// <see cref="Serve"/> is called, its health checks report that the silo is live but not ready.
 /// </summary>
 internal sealed class WebServer : IAsyncDisposable
 {
@@ -38,12 +38,13 @@ internal sealed class WebServer : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
         ConfigureLogging(builder.Logging, configuration);
-        // Without an export, the OpenTelemetry assemblies are never loaded.
+        // Add the exporter only if OTLP export is configured, so that the OpenTelemetry assemblies are otherwise never
+        // loaded.
         if (Otlp.SendsAny)
             builder.AddOtlpExport(Otlp, options.Groups * options.Peers);
         builder.Services.AddSingleton(Warnings);
 
-        // StopSignals handles the process's signals instead of the host lifetime.
+        // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         builder.Services.AddCoordinatorHttp(http =>
         {
@@ -61,7 +62,7 @@ internal sealed class WebServer : IAsyncDisposable
         _app = builder.Build();
         _pipeline = Build(app =>
         {
-            // Do not trace these requests, because callers that wait for readiness poll many times per second.
+            // Do not trace requests during startup, because callers that wait for readiness poll many times per second.
             app.Use(next => context =>
             {
                 HttpSpans.LeaveOut();
@@ -146,8 +147,8 @@ internal sealed class WebServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Flushes the remaining metrics, traces and logs. An unresponsive collector does not keep the process from
-    /// exiting.
+    /// Flushes the remaining metrics, traces and logs, and disposes of the server. The wait is limited, so that an
+    /// unresponsive OpenTelemetry collector cannot keep the process from exiting.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -156,7 +157,7 @@ internal sealed class WebServer : IAsyncDisposable
             await _app.DisposeAsync();
             return;
         }
-        // The exporters block the calling thread.
+        // Dispose on another thread, because the OpenTelemetry exporters block the calling thread while they flush.
         Task disposing = Task.Run(() => _app.DisposeAsync().AsTask());
         if (await Task.WhenAny(disposing, Task.Delay(CollectorPatience)) == disposing)
             await disposing;
@@ -173,7 +174,8 @@ internal sealed class WebServer : IAsyncDisposable
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = Limits.RequestBytesMax;
-        // Enough for a percent-encoded name of 1 KiB in the path and another in the query.
+        // The request line must fit two percent-encoded resource names of 1 KiB each, one in the path and one in the
+        // query.
         kestrel.Limits.MaxRequestLineSize = 16 * 1024;
         kestrel.Limits.MaxRequestHeadersTotalSize = 32 * 1024;
         kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
@@ -191,21 +193,23 @@ internal sealed class WebServer : IAsyncDisposable
         logging.AddFilter("Microsoft", LogLevel.Warning);
         logging.AddFilter("Npgsql", LogLevel.Warning);
         logging.AddFilter("Orleans", LogLevel.Warning);
-        logging.AddFilter("Polly", LogLevel.Error); // Polly logs every attempt of Orleans' placement and its outcome.
+        // Orleans uses Polly for grain placement, and Polly logs every attempt and its outcome.
+        logging.AddFilter("Polly", LogLevel.Error);
 
-        // Orleans logs the start and stop of each grain service under the service's name. At every start it also
-        // recommends server GC, which this project disables on purpose.
+        // Suppress routine Orleans messages. Orleans logs the start and stop of each grain service under the service's
+        // name. At every start it also recommends server GC, which this project disables on purpose.
         logging.AddFilter("Coordinator.Grains.Orleans.PeersHereService", LogLevel.Warning);
         logging.AddFilter("Orleans.Runtime.Silo", LogLevel.Error);
-        // The watchdog's first check mistakes the machine's uptime for the time since its previous check.
+        // The Orleans watchdog logs a false warning on its first check, because it mistakes the machine's uptime for
+        // the time since its previous check.
         logging.AddFilter("Orleans.Runtime.Watchdog", LogLevel.Error);
 
         // Startup failures are reported to the user in a separate message.
         logging.AddFilter("Microsoft.Extensions.Hosting.Internal.Host", LogLevel.None);
         logging.AddConfiguration(LoggingSettings.Read(configuration));
 
-        // Register this before the console provider, so that the configuration can override it. The systemd journal
-        // adds timestamps and parses the level.
+        // Set the default formatter before adding the console provider, so that the configuration can override it.
+        // Under systemd, use the systemd format, because the journal adds timestamps and parses the log level.
         logging.Services.Configure<ConsoleLoggerOptions>(console =>
             console.FormatterName = SystemdHelpers.IsSystemdService() ? ConsoleFormatterNames.Systemd : ConsoleFormatterNames.Simple);
         logging.Services.Configure<SimpleConsoleFormatterOptions>(console =>

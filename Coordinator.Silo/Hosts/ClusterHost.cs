@@ -13,8 +13,8 @@ using LinkOptions = Coordinator.Silo.Links.LinkOptions;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// Hosts this silo's peers on its own PostgreSQL database and links them to the other silos. HTTP is served from the
-/// start, and native clients are served once the cluster id is known.
+/// Runs this silo's Raft peers on the silo's own PostgreSQL database and connects them to a fixed list of other silos.
+/// HTTP requests are served from the start. WebSocket clients are served once the cluster id is known.
 /// </summary>
 internal sealed class ClusterHost : SiloHost
 {
@@ -49,13 +49,16 @@ internal sealed class ClusterHost : SiloHost
 
     /// <summary>Starts the host.</summary>
     /// <param name="restore">
-    /// The backup for a new cluster, which must be the same on all silos, or null to start empty.
+    /// The backup to restore into a new cluster, or null to start empty. It must be the same on all silos.
     /// </param>
-    /// <param name="certificate">The TLS certificate for the links, or null for links without TLS.</param>
+    /// <param name="certificate">
+    /// The TLS certificate for connections between silos, or null to connect without TLS.
+    /// </param>
     /// <param name="serve">
-    /// Called at startup, and again whenever <see cref="SiloHost.Configure"/> has more interfaces to add.
+    /// A callback that rebuilds the request pipeline with <see cref="SiloHost.Configure"/>. It is called at startup and
+    /// again when the cluster id becomes known.
     /// </param>
-    /// <exception cref="StartupException">The database or the link address cannot be used.</exception>
+    /// <exception cref="StartupException">The database or the address for other silos cannot be used.</exception>
     public static async Task<ClusterHost> StartAsync(
         string connectionString, CoordinatorOptions options, ClusterRestore? restore, ServerCertificate? certificate, Action<SiloHost> serve,
         ILoggerFactory loggers, CancellationToken cancellationToken)
@@ -90,8 +93,8 @@ internal sealed class ClusterHost : SiloHost
         await _joining;
         if (_groups is not null)
             await _groups.HandOverAsync();
-        // Stop the peers first. Closing the links signals to other silos that this silo is gone, so no peer message may
-        // follow.
+        // Stop the peers before closing the links. Other silos treat a closed link as a sign that this silo is gone, so
+        // its peers must not send messages afterward.
         if (_groups is not null)
             await _groups.DisposeAsync();
         if (_links is not null)
@@ -109,7 +112,7 @@ internal sealed class ClusterHost : SiloHost
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The silo stopped before it had a peer.
+            // The silo was stopped before it had joined the cluster.
         }
         catch (Exception e)
         {
@@ -176,7 +179,8 @@ internal sealed class ClusterHost : SiloHost
         Answer = async call => call.Reply(await _groups.AnswerAsync(call.Request, call.Abandoned)),
     };
 
-    // Another live process has this silo's id. The two processes would fence each other forever (rule 27).
+    // Stop if another live process has this silo's id. Otherwise, the two processes would keep taking over each other's
+    // peers (safety rule 27).
     private void Refused(string silo, LinkRefusal refusal, string message)
     {
         if (refusal != LinkRefusal.SiloIdTaken)

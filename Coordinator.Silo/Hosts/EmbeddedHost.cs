@@ -8,8 +8,8 @@ using Coordinator.Server.Hosts;
 namespace Coordinator.Silo.Hosts;
 
 /// <summary>
-/// Hosts all peers of all groups in this process on one PostgreSQL database. Serving begins with
-/// <see cref="SiloHost.Configure"/>. No peer writes after <see cref="DisposeAsync"/>.
+/// Runs all Raft peers of all groups in this process on one PostgreSQL database. Call <see cref="SiloHost.Configure"/>
+/// to start serving clients. No peer writes to the database after <see cref="DisposeAsync"/> completes.
 /// </summary>
 internal sealed class EmbeddedHost : SiloHost
 {
@@ -29,8 +29,10 @@ internal sealed class EmbeddedHost : SiloHost
     public override bool IsReady => _groups.IsReady;
 
     /// <summary>Starts the host.</summary>
-    /// <param name="restore">The backup for a new cluster, or null to start empty.</param>
-    /// <exception cref="StartupException">The database cannot be used, or its groups cannot be opened.</exception>
+    /// <param name="restore">The backup to restore into a new cluster, or null to start empty.</param>
+    /// <exception cref="StartupException">
+    /// The database cannot be used, or the Raft groups in it cannot be opened.
+    /// </exception>
     public static async Task<EmbeddedHost> StartAsync(
         string connectionString, ServerOptions options, ClusterRestore? restore, ILoggerFactory loggers,
         CancellationToken cancellationToken)

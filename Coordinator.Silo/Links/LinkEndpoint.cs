@@ -15,7 +15,8 @@ namespace Coordinator.Silo.Links;
 /// </summary>
 internal sealed class LinkEndpoint : IAsyncDisposable
 {
-    // The number of unauthenticated connections that are allowed in addition to the links.
+    // The number of connections that the listener allows in addition to those from the configured silos. It limits
+    // unauthenticated connections.
     private const int StrangersMax = 64;
 
     private readonly WebApplication _app;
@@ -103,7 +104,8 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         await AcceptAsync(socket, http.Connection.RemoteIpAddress?.ToString() ?? "an unknown address");
     }
 
-    // Closing with unread data would reset the connection, which could discard the verdict before the caller reads it.
+    // Read until the other side closes. Closing with unread data would reset the TCP connection, which could discard
+    // the handshake response before the other side reads it.
     private static async Task DrainUntilClosedAsync(WebSocket socket, CancellationToken deadline)
     {
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, deadline);

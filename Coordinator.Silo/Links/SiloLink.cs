@@ -7,13 +7,14 @@ using Coordinator.Server.Links;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>This silo's link to one other silo, across all of its connections.</summary>
+/// <summary>This silo's link to one other silo. The link outlives its individual connections.</summary>
 /// <remarks>
-/// The silo with the lower id opens the link. The other silo announces itself with a knock, which uses the same
-/// handshake. Two connections of a pair therefore never cross, and each process is identified before it is linked.
-/// There is one connection at a time, and the host is notified of its end before the next begins.
+/// The silo with the lower id opens each connection. The silo with the higher id only announces itself with a "knock",
+/// which is a handshake that opens no link. The two silos therefore never open competing connections, and each process
+/// is identified before it is linked. There is one connection at a time, and the host is notified that a connection has
+/// ended before the next one begins.
 /// </remarks>
-[SuppressMessage("Reliability", "CA1001", Justification = "It needs no disposal unless its wait handle is used.")]
+[SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 {
     private readonly SemaphoreSlim _admission = new(1, 1);
@@ -28,7 +29,10 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 
     public LinkStatus Status => _counters.Read(_current is not null);
 
-    /// <summary>Sends a message, or drops it and notifies the host. This method never blocks.</summary>
+    /// <summary>
+    /// Sends a Raft peer message. If the message cannot be queued, this method drops it and notifies the host. It never
+    /// blocks.
+    /// </summary>
     public void Send(Envelope envelope)
     {
         if (_current is { } connection && connection.TrySend(envelope))
@@ -44,7 +48,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         }
     }
 
-    /// <summary>Sends the facts to the other silo now and at the start of each later connection.</summary>
+    /// <summary>Sends this silo's status to the other silo, now and at the start of each later connection.</summary>
     public void Tell(SiloFacts facts)
     {
         lock (_telling)
@@ -60,7 +64,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
             : new[] { OutgoingForwards.NotReached(peer.SiloId) }.ToAsyncEnumerable();
 
     /// <summary>
-    /// Keeps the link open, or knocks so that the other silo opens it, until <paramref name="stopping"/> is canceled.
+    /// Reconnects to the other silo whenever the link is down, until <paramref name="stopping"/> is canceled. If the
+    /// other silo is the one that must open the link, this silo only performs a handshake that prompts it to connect.
     /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -81,8 +86,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     }
 
     /// <summary>
-    /// Decides whether to accept a caller that has authenticated as the other silo, and runs the connection that it
-    /// opens.
+    /// Decides whether to accept an incoming connection that has authenticated as the other silo. If the connection is
+    /// accepted and opens the link, this method runs it until it ends.
     /// </summary>
     public async Task AcceptAsync(
         HandshakeResult handshake, Func<(LinkRefusal, string), Task> sendVerdict, CancellationToken deadline, CancellationToken stopping)
@@ -105,8 +110,9 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         await running;
     }
 
-    // A second process is rejected while a live process holds the silo id (rule 27). A dead process's link is aborted
-    // without waiting for it to time out.
+    // Reject the connection if a different process with the same silo id is connected and still responds (safety rule
+    // 27). If that process does not respond, abort its connection now instead of waiting for the connection to time
+    // out.
     private async Task<(LinkRefusal, string)> DecideAsync(HandshakeResult handshake, CancellationToken stopping)
     {
         if (stopping.IsCancellationRequested)
@@ -129,7 +135,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     {
         LinkConnection connection = new(handshake, context, _counters);
         long since = context.Time.GetTimestamp();
-        // Hold the lock so that newer facts cannot be sent before these.
+        // Hold the lock, so that a concurrent call to Tell cannot send a newer silo status before this one.
         lock (_telling)
         {
             _current = connection;
@@ -146,7 +152,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         }
         catch (Exception e)
         {
-            // A handler threw. Log the exception here, because callers only wait for the connection to end.
+            // A link callback threw. Log the exception here, because the calling code only waits for the connection to
+            // end and would not report it.
             context.Log.LinkFailed(e, peer.SiloId);
         }
         _current = null;

@@ -9,8 +9,9 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The links from one silo to all other silos of its cluster. One WebSocket per pair carries the messages of all
-/// groups, snapshots, forwarded requests and facts. No call blocks on another silo.
+/// The links from one silo to all other silos of its cluster. Each pair of silos shares one WebSocket, which carries
+/// the Raft messages and snapshots of all groups, forwarded client requests and silo status updates. No method blocks
+/// on another silo.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SiloLinks : IAsyncDisposable
@@ -48,8 +49,9 @@ public sealed class SiloLinks : IAsyncDisposable
     public IPEndPoint Address => _endpoint.Address;
 
     /// <summary>
-    /// Gets or sets the cluster id, which is empty until the cluster has been bootstrapped. Silos with different ids do
-    /// not link. Open links are not checked again; see <see cref="SiloFacts.ClusterId"/>.
+    /// Gets or sets the cluster id, which is empty until the cluster has been bootstrapped. The handshake rejects a
+    /// silo that has a different cluster id. Links that are already open are not checked again here. For those links,
+    /// the id is reported in <see cref="SiloFacts.ClusterId"/>.
     /// </summary>
     public Guid ClusterId
     {
@@ -57,7 +59,7 @@ public sealed class SiloLinks : IAsyncDisposable
         set => _context.ClusterId = ByteString.CopyFrom(value.ToByteArray());
     }
 
-    /// <summary>Replaces the secrets for new connections. Open connections are not affected.</summary>
+    /// <summary>Replaces the cluster secrets that new connections use. Open connections are not affected.</summary>
     internal void RenewSecrets(Func<LinkOptions, LinkOptions> renew) => _context.Options = renew(_context.Options);
 
     /// <summary>Starts listening and connecting to the other silos.</summary>
@@ -84,8 +86,8 @@ public sealed class SiloLinks : IAsyncDisposable
         LinkWith(silo).Send(envelope);
     }
 
-    /// <summary>Sends the facts to all other silos now and at the start of each later connection.</summary>
-    /// <param name="facts">The facts, which must not be modified afterward.</param>
+    /// <summary>Sends this silo's status to all other silos, now and at the start of each later connection.</summary>
+    /// <param name="facts">The status, which must not be modified afterward.</param>
     public void Tell(SiloFacts facts)
     {
         ArgumentNullException.ThrowIfNull(facts);
@@ -106,7 +108,10 @@ public sealed class SiloLinks : IAsyncDisposable
         string silo, ForwardedRequest request, CancellationToken abandoned) =>
         LinkWith(silo).ForwardAsync(request, abandoned);
 
-    /// <summary>Like <see cref="ForwardAsync"/>, for requests that have a single response.</summary>
+    /// <summary>
+    /// Forwards a request that has a single response and returns that response. Failures are reported as in
+    /// <see cref="ForwardAsync"/>.
+    /// </summary>
     public async Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
         await foreach (ForwardedAnswer answer in ForwardAsync(silo, request, abandoned))
@@ -132,9 +137,9 @@ public sealed class SiloLinks : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the link to a silo. A group member can be on a silo that is not configured, because its machine was
-    /// removed or this silo's configuration is older. Such a silo gets a link that is never up, so local peers keep
-    /// running.
+    /// Returns the link to a silo. A Raft group can have a member on a silo that is not in this silo's configuration,
+    /// because that machine was removed or the configuration is outdated. For such a silo, this method returns a link
+    /// that never connects instead of throwing, so that the local peers keep running.
     /// </summary>
     private SiloLink LinkWith(string silo) => _links.TryGetValue(silo, out SiloLink? link)
         ? link

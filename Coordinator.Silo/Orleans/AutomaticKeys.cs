@@ -7,15 +7,18 @@ using Npgsql;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Protects a new cluster with <see cref="InstanceKeys"/> if its Orleans ports would otherwise be open to the network
-/// without the operator's consent. Invariant: the first server decides for the whole cluster, and the decision is
-/// stored. A cluster that existed before the decision stays unencrypted, because it may include earlier releases.
+/// Secures the Orleans connections of a new cluster with automatically generated keys (<see cref="InstanceKeys"/>) if
+/// the ports would otherwise be open to the network without the operator's consent. The first server makes this
+/// decision for the whole cluster and stores it in the database. A cluster that already had members stays unencrypted,
+/// because some members may run an earlier version without this feature.
 /// </summary>
 internal static class AutomaticKeys
 {
-    /// <summary>Applies the cluster's decision.</summary>
+    /// <summary>
+    /// Determines whether the cluster uses automatically generated keys, and adjusts the options accordingly.
+    /// </summary>
     /// <returns>
-    /// The options to start the silo with, and its automatic keys if it uses them. The caller disposes the keys.
+    /// The options to start the silo with, and the silo's keys if it uses them. The caller disposes the keys.
     /// </returns>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<(CoordinatorOptions Options, InstanceKeys? Keys)> SecureAsync(
@@ -30,7 +33,8 @@ internal static class AutomaticKeys
                 log.ToKnow(warning);
             return (options, null);
         }
-        // Accept and Prefer would admit connections without a certificate.
+        // Raise the TLS mode to Require, because the modes Accept and Prefer would admit connections without a
+        // certificate.
         if (orleans.Tls != OrleansTlsMode.None)
         {
             log.ToKnow($"This server uses Require instead of {orleans.Tls} for Coordinator:Orleans:Tls, because its cluster admits only "
@@ -41,7 +45,10 @@ internal static class AutomaticKeys
         return (Apply(keys, options, log), keys);
     }
 
-    /// <summary>Orleans clients have no keys, so remote ones are rejected unless AllowInsecure is set.</summary>
+    /// <summary>
+    /// Returns options that secure the connections between silos with the generated keys. Orleans clients have no such
+    /// keys, so clients on other machines are rejected unless AllowInsecure is set.
+    /// </summary>
     private static CoordinatorOptions Apply(InstanceKeys keys, CoordinatorOptions options, ILogger log)
     {
         log.UsingAutomaticKeys();
@@ -59,12 +66,16 @@ internal static class AutomaticKeys
         };
     }
 
-    /// <summary>Stores the decision if there is none yet. Concurrent callers get the same result.</summary>
-    /// <returns>Whether the cluster uses automatic keys.</returns>
+    /// <summary>
+    /// Stores in the database whether the cluster uses automatically generated keys, unless that is already stored.
+    /// Concurrent callers get the same result.
+    /// </summary>
+    /// <returns>Whether the cluster uses the keys.</returns>
     internal static async Task<bool> DecideAsync(NpgsqlDataSource tables, bool wanted, CancellationToken cancellationToken)
     {
-        // Orleans ignores unknown keys in this table. A new table would block the restore of an earlier release's dump,
-        // because "pg_restore --clean" cannot drop a schema that contains a table missing from the dump.
+        // Store the decision as a row of the OrleansQuery table, where Orleans ignores unknown keys. A new table would
+        // prevent restoring a dump from an earlier version, because "pg_restore --clean" cannot drop a schema that
+        // contains a table missing from the dump.
         await using NpgsqlCommand decide = tables.CreateCommand(
             """
             INSERT INTO OrleansQuery AS stored (QueryKey, QueryText)

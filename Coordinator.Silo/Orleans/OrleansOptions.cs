@@ -5,7 +5,10 @@ namespace Coordinator.Silo.Orleans;
 /// <summary>The options of the Orleans host.</summary>
 internal sealed record OrleansOptions : OrleansHostOptions
 {
-    /// <summary>The client URL that other silos publish for this silo, or null to use the listen address.</summary>
+    /// <summary>
+    /// The URL at which clients reach this silo, as other silos report it to clients, or null to use the listen
+    /// address.
+    /// </summary>
     public Uri? Url { get; init; }
 
     /// <summary>The TLS mode for connections with other silos and Orleans clients.</summary>
@@ -18,7 +21,8 @@ internal sealed record OrleansOptions : OrleansHostOptions
     public string? CertificateAuthority { get; init; }
 
     /// <summary>
-    /// The certificate of a silo or Orleans client must match one of these names. If empty, any name is accepted.
+    /// The host names that are allowed in the certificate of a silo or Orleans client. A certificate must match at
+    /// least one of them. If the list is empty, any name is accepted.
     /// </summary>
     public IReadOnlyList<string> CertificateNames { get; init; } = [];
 

@@ -13,13 +13,14 @@ internal static class OrleansOptionsReader
 {
     private const string EndpointAllowed = "ADDRESS or ADDRESS:PORT, where ADDRESS is the IP address at which other servers reach this server";
 
-    /// <summary>Reads the options.</summary>
+    /// <summary>Reads the Orleans options.</summary>
     /// <param name="certificate">
-    /// The server certificate. Its folder may also contain the authority, as the "certificates" command creates it.
+    /// The server certificate. A certificate authority file in the same folder, which the "certificates" command
+    /// creates, is used as the default authority.
     /// </param>
     /// <param name="isGuarded">
-    /// Whether other machines can reach the silo and clients must authenticate. If so, silos must authenticate by
-    /// default too.
+    /// Whether other machines can reach the silo and clients must authenticate. If so, TLS between silos is required by
+    /// default.
     /// </param>
     public static OrleansOptions Read(SettingReader settings, CertificateOptions? certificate, bool isGuarded)
     {

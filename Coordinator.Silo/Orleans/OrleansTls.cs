@@ -11,7 +11,8 @@ using Orleans.Connections.Security;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// How silos use TLS with each other and with Orleans clients. A running cluster migrates through the modes in order.
+/// How silos use TLS with each other and with Orleans clients. To enable TLS in a running cluster, move all silos
+/// through the modes in the order listed.
 /// </summary>
 internal enum OrleansTlsMode
 {
@@ -29,14 +30,15 @@ internal enum OrleansTlsMode
 }
 
 /// <summary>
-/// Configures mutual TLS for an Orleans silo, so that silos and clients need a certificate from one authority. It adds
-/// mixed modes, because with Orleans' all-or-nothing TLS a cluster would have to stop to migrate.
+/// Configures mutual TLS for an Orleans silo, so that silos and Orleans clients need a certificate from the same
+/// certificate authority. It also supports modes that accept both TLS and plaintext, because Orleans' built-in TLS
+/// would require stopping the whole cluster to enable it.
 /// </summary>
 internal static class OrleansTls
 {
     /// <summary>
-    /// Returns whether the authority was created by <see cref="CertificatesCommand"/> and therefore signs nothing else.
-    /// Also returns true if the file cannot be read.
+    /// Returns whether the certificate authority was created by <see cref="CertificatesCommand"/> and therefore signs
+    /// only this cluster's certificates. Also returns true if the authority's file cannot be read.
     /// </summary>
     public static bool IsForSilosAlone(string authority)
     {
@@ -50,23 +52,26 @@ internal static class OrleansTls
         }
     }
 
-    /// <summary>Configures the connections.</summary>
+    /// <summary>Adds TLS to the silo's Orleans connections.</summary>
     /// <param name="authority">
-    /// The PEM file of the authority for silos and Orleans clients, which is read again for each connection.
+    /// The PEM file of the certificate authority for silos and Orleans clients. It is read again for each connection.
     /// </param>
-    /// <param name="names">A certificate must match one of these names. If empty, any name is accepted.</param>
+    /// <param name="names">
+    /// The host names of which a remote certificate must match at least one. If empty, any name is accepted.
+    /// </param>
     public static void Use(
         SiloConnectionOptions connections, OrleansTlsMode mode, ServerCertificate certificate, string authority, IReadOnlyList<string> names)
     {
         TlsOptions tls = new()
         {
-            // Orleans requires a selector and checks the certificate's key usage. The certificate that is presented is
-            // set below.
+            // Orleans requires a certificate selector and checks the key usage of its result. The certificate that is
+            // actually presented is set in OnAuthenticateAsServer below.
             LocalServerCertificateSelector = (_, _) => certificate.Current.TargetCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
             ClientCertificateMode = RemoteCertificateMode.AllowCertificate,
-            // Silos find each other by address in a shared table, so validate the issuer instead of the address.
-            // Require server usage, because the authority may also sign client-only certificates.
+            // Silos connect to each other by the IP addresses in the membership table, so validate the certificate's
+            // issuer instead of matching the address. Require the serverAuth key usage, because the authority may also
+            // sign certificates that are meant only for clients.
             RemoteCertificateValidation = (remote, chain, _) =>
                 TrustedAuthority.HasSigned(authority, remote, chain, TrustedAuthority.ForServers)
                 && (names.Count == 0 || names.Any(name => remote.MatchesHostname(name))),
@@ -81,8 +86,8 @@ internal static class OrleansTls
     }
 
     /// <summary>
-    /// Presents the certificate with its intermediates, which the other silo may not have and a selector cannot
-    /// provide.
+    /// Configures TLS to present the certificate together with its intermediate certificates. The other silo may not
+    /// have the intermediates, and a certificate selector callback cannot provide them.
     /// </summary>
     private static void Show(ServerCertificate certificate, SslServerAuthenticationOptions server)
     {

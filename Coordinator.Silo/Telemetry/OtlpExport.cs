@@ -12,7 +12,10 @@ namespace Coordinator.Silo.Telemetry;
 /// </summary>
 internal static class OtlpExport
 {
-    /// <summary>The minimum cardinality limit. A gauge can have one series per peer in this process.</summary>
+    /// <summary>
+    /// The lowest value used for the cardinality limit of a metric. The limit is raised if the process has more peers,
+    /// because a gauge can have one series per peer.
+    /// </summary>
     private const int SeriesMin = 2_000;
 
     /// <summary>Adds the exporter.</summary>
@@ -37,12 +40,13 @@ internal static class OtlpExport
             HttpSpans.AskForTags();
             telemetry.WithTracing(tracing => tracing.AddSource(RequestSpans.SourceName, HttpSpans.SourceName));
         }
-        // This enables all three signals, but a signal without sources sends nothing.
+        // This enables the exporter for metrics, traces and logs. Metrics and traces are sent only if their sources
+        // were added above.
         telemetry.UseOtlpExporter();
         if (!settings.SendsLogs)
             builder.Logging.AddFilter<OpenTelemetryLoggerProvider>(null, LogLevel.None);
         builder.Services.Configure<OpenTelemetryLoggerOptions>(logs => logs.IncludeFormattedMessage = true);
-        // Register the listener before the exporters are created, so that their configuration errors are logged too.
+        // Register OtlpFailures before the exporters are created, so that it also logs their configuration errors.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService, OtlpFailures>());
     }
 }

@@ -4,8 +4,8 @@ using Coordinator.Client.Settings;
 namespace Coordinator.Silo.Telemetry;
 
 /// <summary>
-/// The export settings from the standard OTEL_* environment variables. A signal is sent only if a collector is
-/// configured for it or OTLP is explicitly selected.
+/// The OTLP export settings from the standard OTEL_* environment variables. Each kind of telemetry (metrics, traces or
+/// logs) is sent only if a collector endpoint is configured for it or its exporter is explicitly set to "otlp".
 /// </summary>
 internal sealed class OtlpSettings
 {
@@ -18,7 +18,7 @@ internal sealed class OtlpSettings
 
     private OtlpSettings(IEnumerable<KeyValuePair<string, string?>> environment)
     {
-        // The specification treats an empty variable as unset.
+        // The OpenTelemetry specification treats an empty variable as unset.
         _values = environment.Where(one => one.Key.StartsWith(Prefix, StringComparison.Ordinal))
             .Select(one => KeyValuePair.Create(one.Key, (string?)SettingText.Clean(one.Value ?? ""))).Where(one => one.Value!.Length > 0)
             .ToDictionary();
@@ -38,7 +38,8 @@ internal sealed class OtlpSettings
     public bool SendsAny => SendsMetrics || SendsTraces || SendsLogs;
 
     /// <summary>
-    /// The variables without quotes and line breaks, which the exporter would treat as part of the value.
+    /// The OTEL_* variables, with surrounding quotes and line breaks removed. The exporter would otherwise treat those
+    /// characters as part of the value.
     /// </summary>
     public IReadOnlyDictionary<string, string?> Values => _values;
 

@@ -4,7 +4,10 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Telemetry;
 
-/// <summary>Observable gauges for the process and its machine. For the groups, see <see cref="GroupGauges"/>.</summary>
+/// <summary>
+/// Observable gauges for the silo process and its machine. The gauges for the Raft groups are in
+/// <see cref="GroupGauges"/>.
+/// </summary>
 internal sealed class SiloGauges : IDisposable
 {
     private readonly Meter _meter = new(PeerMetrics.MeterName);
@@ -54,7 +57,7 @@ internal sealed class SiloGauges : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // The monitor has logged the failure. Omit this disk.
+                // Omit this disk from the metric. SiloWarningChecks already logs the failure.
             }
         }
         return disks;

@@ -3,7 +3,9 @@ using System.Runtime.CompilerServices;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>A fact about a public type that compiled code or source code can depend on.</summary>
+/// <summary>
+/// One fact about a public type, such as a member signature or a base type, that other code can depend on.
+/// </summary>
 internal sealed record ApiFact(string Type, string Text);
 
 /// <summary>
@@ -16,11 +18,15 @@ internal static class ApiListing
     private const string Optional = " = default";
     private const BindingFlags Members = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static;
 
-    /// <summary>Returns the facts to record for a release.</summary>
+    /// <summary>
+    /// Returns the API facts that the assembly declares. These facts are recorded when a version is released.
+    /// </summary>
     public static IEnumerable<ApiFact> Declared(Assembly assembly) => Facts(assembly, BindingFlags.DeclaredOnly);
 
     /// <summary>
-    /// Returns the facts that the assembly satisfies, including inherited members and weaker forms of each member.
+    /// Returns all API facts that hold for the assembly, including inherited members. Each member is also listed
+    /// without its <c>virtual</c> modifier and without its default parameter values, because adding either is a
+    /// compatible change.
     /// </summary>
     public static IEnumerable<ApiFact> Satisfied(Assembly assembly) =>
         from fact in Facts(assembly, BindingFlags.FlattenHierarchy)

@@ -63,7 +63,8 @@ public sealed class ArrowsTests
             ["Microsoft.Extensions.Configuration.Json", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Extensions.Hosting.Abstractions"]
         },
         {
-            // The host's shutdown timeout is not available in the abstractions package.
+            // This project needs the full hosting package, because the abstractions package does not expose the host's
+            // shutdown timeout.
             "integrations/Coordinator.Hosting", ["Coordinator.Client"],
             ["Cronos", "Microsoft.Extensions.Diagnostics.HealthChecks", "Microsoft.Extensions.Hosting"]
         },
@@ -100,7 +101,8 @@ public sealed class ArrowsTests
         Assert.Equal(projects, Items("ProjectReference")
             .Where(item => item.Attribute("ReferenceOutputAssembly")?.Value != "false")
             .Select(item => Path.GetFileNameWithoutExtension(item.Attribute("Include")!.Value)).Order());
-        // A reference that excludes its runtime assets exists only to keep those assets out.
+        // A package reference with ExcludeAssets="runtime" only keeps that package out of the build output, so it is
+        // not a dependency.
         Assert.Equal(packages, Items("PackageReference")
             .Where(item => item.Attribute("ExcludeAssets")?.Value != "runtime")
             .Select(item => item.Attribute("Include")!.Value).Order());
@@ -109,14 +111,15 @@ public sealed class ArrowsTests
     [Theory]
     [InlineData(typeof(Coordinator.Raft.RawNode))]
     [InlineData(typeof(Coordinator.Replica.ReplicaMachine))]
-    public void A_pure_assembly_references_no_threading_task_network_file_or_database_library(Type inAssembly)
+    public void The_Raft_and_Replica_assemblies_reference_no_threading_network_file_or_database_library(Type inAssembly)
     {
         string[] allowed =
         [
             "System.Runtime", "System.Collections", "System.Linq", "System.Memory", "System.Runtime.InteropServices",
             "System.Runtime.Extensions", "System.Numerics.Vectors", "Google.Protobuf", "Coordinator.Raft",
             "Coordinator.Contracts", "System.Runtime.Intrinsics", "System.Text.Encoding.Extensions",
-            "System.Security.Cryptography", // Needed for hashing. Its random APIs are banned.
+            // Needed for hashing. An analyzer bans the random number APIs of this assembly.
+            "System.Security.Cryptography",
         ];
         IEnumerable<string> referenced = inAssembly.Assembly.GetReferencedAssemblies().Select(name => name.Name!);
         Assert.Empty(referenced.Except(allowed));

@@ -2,7 +2,9 @@ using System.Text.RegularExpressions;
 
 namespace Coordinator.Tests.Architecture;
 
-/// <summary>Checks that the folders and types on the request path in docs/design.md exist.</summary>
+/// <summary>
+/// Checks that the folders and types that docs/design.md names in its description of a request exist.
+/// </summary>
 public sealed partial class DesignPageTests
 {
     private static readonly string Page = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "docs/design.md"));

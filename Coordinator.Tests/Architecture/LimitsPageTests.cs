@@ -68,7 +68,8 @@ public sealed class LimitsPageTests
     };
 
     /// <summary>
-    /// Internal limits that users never encounter. They control how pages and connection data are split.
+    /// Internal limits that need no documentation because users never encounter them. They control how results and
+    /// network messages are split into parts.
     /// </summary>
     private static readonly string[] Inner =
         [nameof(Limits.PageBytesMax), nameof(Limits.ProtocolVersion), nameof(Limits.MessageBytesMax), nameof(Limits.FragmentBytesMax)];

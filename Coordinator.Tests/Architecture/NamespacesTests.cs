@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Checks that a namespace names only folders that contain the file, so that the namespace leads readers to the file.
-/// Public types are exempt because applications depend on their namespaces.
+/// Checks that each part of a file's namespace is the name of a folder in the file's path, so that readers can find the
+/// file. Public types are exempt because applications depend on their namespaces.
 /// </summary>
 public sealed partial class NamespacesTests
 {

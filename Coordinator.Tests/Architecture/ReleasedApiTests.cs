@@ -3,8 +3,9 @@ using System.Reflection;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Checks that every package keeps the public API of all its releases. The files in ReleasedApi only grow. Set
-/// COORDINATOR_RECORD_API to add the API of this build when it is released.
+/// Checks that every package keeps the public API of all its earlier releases. The API is recorded in the ReleasedApi
+/// folder, and entries are never removed. When you release a build, set the COORDINATOR_RECORD_API environment variable
+/// to record its API.
 /// </summary>
 public sealed class ReleasedApiTests
 {

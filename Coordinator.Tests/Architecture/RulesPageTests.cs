@@ -27,7 +27,8 @@ public sealed partial class RulesPageTests
             file => CitedIn(File.ReadAllText(file)).Select(rule => (Path.GetRelativePath(RepositoryRoot.Path, file), rule)))];
 
         Assert.DoesNotContain(cited, citation => !Rules.Contains(citation.Rule));
-        // Every rule is enforced, and therefore cited, somewhere. If a rule is missing here, the search is broken.
+        // Every safety rule is cited by the code that enforces it. If this assertion fails, the search for citations is
+        // probably broken.
         Assert.Equal(Rules, cited.Where(citation => citation.File != PagePath).Select(citation => citation.Rule).Distinct().Order());
     }
 

@@ -46,7 +46,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void The_start_index_is_above_every_file_and_at_least_the_clock_and_the_floor()
+    public void The_restored_log_starts_above_every_file_index_and_not_below_the_clock_or_the_floor_option()
     {
         long highest = Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         DateTimeOffset now = DateTimeOffset.UnixEpoch.AddSeconds(2);
@@ -57,7 +57,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void A_restore_requires_a_floor_if_the_clock_is_behind_the_files()
+    public void A_restore_requires_the_floor_option_if_the_clock_is_behind_the_indexes_in_the_snapshot_files()
     {
         long highest = Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         DateTimeOffset behind = DateTimeOffset.UnixEpoch;
@@ -68,7 +68,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void A_grace_period_shorter_than_a_holder_in_any_file_needs_is_rejected()
+    public void A_restore_is_rejected_if_its_grace_period_is_too_short_for_a_lock_holder_in_a_snapshot_file()
     {
         SnapshotFile[] files = [Files[0], Files[1], Of(2, isHeld: true)];
         Assert.Null(new ClusterRestore { Files = files }.Problem(Groups));

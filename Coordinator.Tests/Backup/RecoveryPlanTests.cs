@@ -11,7 +11,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Backup;
 
 /// <summary>
-/// Tests recovery plans against logs with known results. Groups have five peers, and log entries start at index 11.
+/// Tests which surviving log a recovery plan chooses after a group has lost peers. Groups have five peers, and log
+/// entries start at index 11.
 /// </summary>
 public sealed class RecoveryPlanTests
 {
@@ -55,7 +56,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_survivor_with_a_newer_snapshot_is_chosen_over_a_lagging_survivor()
+    public void A_surviving_peer_with_a_newer_snapshot_is_chosen_over_a_lagging_peer()
     {
         Survivor ahead = Peer(2, Base + 5, commit: Base + 5, new Term(2));
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1), ahead);
@@ -65,7 +66,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_database_with_several_groups_requires_a_group_and_each_is_planned_separately()
+    public void Recovery_from_a_database_with_several_groups_requires_the_group_option_and_plans_only_that_group()
     {
         Survivor first = Peer(1, commit: 11, 1, 1), other = Peer(1, commit: 11, 1);
         (int one, int two) = (first.Key.Group, first.Key.Group + 1);
@@ -80,7 +81,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Three_survivors_of_five_still_have_a_quorum()
+    public void Three_surviving_peers_of_five_still_have_a_quorum()
     {
         RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), Peer(5, 11, 1));
         Assert.Equal((true, false), (plan.HasQuorum, plan.LostCouldCommit));
@@ -110,7 +111,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_peer_with_an_unlisted_storage_id_does_not_count_toward_the_quorum()
+    public void A_peer_whose_storage_id_is_not_in_the_membership_does_not_count_toward_the_quorum()
     {
         Survivor replaced = Peer(5, 11, 1);
         replaced = replaced with { Stored = replaced.Stored with { StorageId = new Guid("99999999-0000-0000-0000-000000000000") } };
@@ -166,7 +167,7 @@ public sealed class RecoveryPlanTests
     private static Survivor Peer(long id, long commit, params long[] terms) => Peer(id, commit, Five, terms);
 
     /// <summary>
-    /// Creates a survivor whose log entries start at index 11. Each entry writes its index to the same key.
+    /// Creates a surviving peer whose log entries start at index 11. Each entry writes its index to the same key.
     /// </summary>
     /// <param name="terms">The term of each entry.</param>
     private static Survivor Peer(long id, long commit, PeerId[] voters, params long[] terms)
@@ -176,7 +177,7 @@ public sealed class RecoveryPlanTests
         return blank with { Stored = blank.Stored with { Entries = entries } };
     }
 
-    /// <summary>Creates a survivor that has a snapshot and no log entries.</summary>
+    /// <summary>Creates a surviving peer that has a snapshot and no log entries.</summary>
     private static Survivor Peer(long id, long index, long commit, Term term, PeerId[]? voters = null)
     {
         voters ??= Five;

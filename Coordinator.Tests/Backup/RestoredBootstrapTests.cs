@@ -9,8 +9,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Backup;
 
 /// <summary>
-/// Tests what the bootstrapping silo decides for a restored cluster, and how each silo builds its peers from that
-/// decision and its own snapshot files.
+/// Tests bootstrapping a cluster from a backup. One silo decides the initial cluster settings, and each silo creates
+/// its peers from those settings and its own snapshot files.
 /// </summary>
 public sealed class RestoredBootstrapTests
 {
@@ -41,7 +41,7 @@ public sealed class RestoredBootstrapTests
     }
 
     [Fact]
-    public void A_silo_is_listed_only_if_both_its_id_and_its_storage_id_match()
+    public void A_silo_counts_as_an_initial_member_only_if_both_its_id_and_its_storage_id_match()
     {
         ClusterBootstrap founded = Found(Restore());
         Assert.All(Silos, silo => Assert.True(GroupBootstrap.Lists(founded, silo)));
@@ -91,8 +91,8 @@ public sealed class RestoredBootstrapTests
 
     private static RestoreOrder Order(ClusterRestore restore) => RestoredBootstrap.OrderOf(restore)!;
 
-    /// <summary>Creates a restore of two groups.</summary>
-    /// <param name="colour">The value of the key in group 1.</param>
+    /// <summary>Creates the options for restoring a cluster of two groups.</summary>
+    /// <param name="colour">The value of the only configuration key in group 1.</param>
     private static ClusterRestore Restore(string colour = "blue") => new()
     {
         Files =

@@ -151,7 +151,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         await using Restored after = await RestoreAsync(file);
         QueryAnswer listed = await after.Group.Gateway.QueryAsync(
             new Query { ListConfig = new ListConfig { Prefix = "key-" } }, CancellationToken.None);
-        // Only the entries that existed solely on the lost peers are missing.
+        // Only the log entries that the surviving peer had not received are missing.
         Assert.Equal(isBehind ? 4 : 5, listed.Entries.Count);
         Assert.True(listed.Position.Revision > file.Header.Revision);
     }
@@ -180,7 +180,9 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     private Task<SurvivingDatabase> ReadAsync() =>
         SurvivorReader.ReadAsync("the database", ConnectionString, CancellationToken.None);
 
-    /// <summary>Truncates the peer's log to just before its last put, and lowers its commit index to match.</summary>
+    /// <summary>
+    /// Truncates the peer's log to just before its last configuration write, and lowers its commit index to match.
+    /// </summary>
     private async Task CutTailAsync(long peer)
     {
         await using NpgsqlConnection connection = await ConnectAsync();
@@ -200,7 +202,8 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     /// <summary>
-    /// Waits until all peers have the same last index. A put needs only two peers, so the third can lag.
+    /// Waits until all peers have the same last log index. A write commits on two of the three peers, so the third can
+    /// lag.
     /// </summary>
     private async Task UntilAllHaveTheLogAsync()
     {

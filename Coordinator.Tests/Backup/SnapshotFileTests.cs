@@ -45,7 +45,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void A_file_that_spans_several_pieces_round_trips()
+    public void A_snapshot_file_that_is_written_in_several_chunks_round_trips()
     {
         var group = new State.Group();
         for (int i = 0; i < 20; i++)

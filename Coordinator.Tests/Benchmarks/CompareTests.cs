@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Benchmarks;
 public sealed class CompareTests
 {
     [Fact]
-    public void Selecting_a_row_by_name_includes_all_of_its_worker_counts()
+    public void Selecting_a_benchmark_by_name_runs_it_with_all_of_its_worker_counts()
     {
         CompareOptions? options = CompareOptions.Parse(["--rows", "lock,cas", "--seconds", "2", "--hosts", "cluster"], out _);
 
@@ -29,7 +29,7 @@ public sealed class CompareTests
     }
 
     [Fact]
-    public void The_ratio_is_the_median_of_the_per_round_ratios()
+    public void The_reported_throughput_ratio_is_the_median_of_the_ratios_of_all_rounds()
     {
         // Background load slowed both systems in the second round.
         RowResult result = RowResult.OfRivals(

@@ -3,14 +3,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests waiting, cancellation and release (rule 16), and the client's local queue.</summary>
+/// <summary>
+/// Tests how the client waits for a lock, cancels the wait and releases the lock (safety rule 16). Also tests the local
+/// queue, in which callers of one client wait for the same lock.
+/// </summary>
 public sealed class AcquireTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void An_acquire_is_first_sent_with_the_remaining_wait_time()
+    public void An_acquire_request_that_is_sent_late_carries_only_the_remaining_wait_time()
     {
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         _host.Pass(TimeSpan.FromSeconds(2));
@@ -20,7 +23,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_whose_wait_elapsed_before_it_was_sent_is_still_tried_once()
+    public void An_acquire_request_whose_timeout_elapsed_before_it_was_sent_is_still_tried_once()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(1)));
         _host.Pass(TimeSpan.FromSeconds(1.5));
@@ -48,7 +51,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_queued_response_does_not_complete_the_acquire()
+    public void An_acquire_request_stays_pending_when_the_server_reports_that_it_is_queued()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, Outcome.Queued);
@@ -58,7 +61,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void If_the_server_is_unresponsive_at_the_timeout_not_acquired_is_reported_only_after_the_cancel()
+    public void A_timed_out_acquire_request_reports_not_acquired_only_after_the_server_confirms_the_cancellation()
     {
         var (caller, cancel) = TimeOut();
         Assert.False(cancel.Command.CancelWait.ReleaseIfGranted);
@@ -70,7 +73,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_that_precedes_the_cancel_is_returned_to_the_caller()
+    public void A_lock_granted_before_the_cancel_request_arrives_is_returned_to_the_caller()
     {
         var (caller, cancel) = TimeOut();
         _host.Answer(cancel, Outcome.Granted, 42);
@@ -78,7 +81,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_cancel_is_retried_across_connections_until_it_gets_a_response()
+    public void A_cancel_request_is_retried_across_connections_until_it_gets_a_response()
     {
         var (caller, cancel) = TimeOut();
         _host.Disconnect();
@@ -94,7 +97,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_canceled_acquire_completes_immediately_and_its_wait_is_withdrawn()
+    public void A_canceled_acquire_call_completes_immediately_and_cancels_its_wait_on_the_server()
     {
         var (operation, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -108,7 +111,7 @@ public sealed class AcquireTests
     [Theory]
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
-    public void A_grant_that_the_cancel_released_needs_no_separate_release(Outcome outcome)
+    public void A_lock_that_the_cancel_request_released_needs_no_separate_release_request(Outcome outcome)
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -120,13 +123,14 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_that_the_cancel_did_not_find_is_released_separately()
+    public void A_lock_that_the_cancel_request_did_not_release_is_released_by_a_separate_request()
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
         _host.Answer(frame, Outcome.Granted, 42);
-        // The cluster keeps the result of the acquire until the cancel has a response.
+        // The client must not let the cluster discard the result of the acquire request before the cancel request has a
+        // response.
         _host.Submit(new AcquireOperation("another", TimeSpan.Zero));
         ClientFrame other = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(frame.Command.RequestId, other.Command.AnsweredBelow);
@@ -139,7 +143,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_grant_found_by_a_cancel_after_the_caller_canceled_is_released()
+    public void A_lock_granted_during_a_timeout_is_released_if_the_caller_has_canceled_in_the_meantime()
     {
         AcquireOperation? operation = null;
         var (_, cancel) = TimeOut(started => operation = started);
@@ -149,14 +153,14 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void If_a_cancel_finds_no_wait_the_acquire_is_resent_before_the_next_cancel()
+    public void If_a_cancel_request_finds_no_waiter_the_client_resends_the_acquire_request_and_cancels_again()
     {
         var (operation, _, acquire) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Answer(acquire, ErrorCode.NoQuorum);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        // An earlier copy of the acquire may still reach the log. After it is resent, the acquire either has a result
-        // or can be canceled.
+        // An earlier copy of the acquire request may still reach the log. The client resends the request so that it
+        // either gets a result or has a wait that it can cancel.
         _host.Answer(cancel, ErrorCode.NotWaiting);
         Assert.Equal(acquire, _host.Take());
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
@@ -167,7 +171,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_canceled_before_it_was_sent_leaves_no_request_or_timer()
+    public void An_acquire_request_canceled_before_it_was_sent_leaves_no_pending_request_or_timer()
     {
         AcquireOperation operation = new("a", FiveSeconds);
         object caller = _host.Submit(operation);
@@ -189,7 +193,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_whose_session_is_lost_while_waiting_is_queued_again_in_a_new_session()
+    public void A_waiting_acquire_request_is_queued_again_in_a_new_session_when_its_session_is_lost()
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -202,7 +206,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_whose_session_is_lost_after_the_timeout_completes_as_not_acquired()
+    public void A_timed_out_acquire_request_completes_as_not_acquired_when_its_session_is_lost()
     {
         var (caller, _) = TimeOut();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -227,7 +231,7 @@ public sealed class AcquireTests
     [InlineData(1, 2)]
     [InlineData(5, 5)]
     [InlineData(60, 10)]
-    public void An_acquire_that_never_reaches_the_cluster_times_out_after_its_wait_clamped_to_2_to_10_seconds(int wait, int end)
+    public void Without_a_connection_an_acquire_request_fails_after_its_timeout_clamped_to_between_2_and_10_seconds(int wait, int end)
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(wait)));
         _host.Disconnect("refused");
@@ -258,7 +262,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_that_loses_its_connection_times_out_soon_after_its_wait_elapses()
+    public void An_acquire_request_that_loses_its_connection_fails_soon_after_its_timeout()
     {
         var (_, caller, _) = _host.StartAcquire(TimeSpan.FromSeconds(1));
         _host.Disconnect();
@@ -269,7 +273,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_wait_that_another_party_canceled_is_requested_again()
+    public void An_acquire_request_is_sent_again_if_another_party_canceled_its_wait()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
         _host.Answer(frame, Outcome.Cancelled);
@@ -309,7 +313,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_release_rejected_for_another_reason_is_retried_with_a_new_request_id()
+    public void A_release_request_that_fails_with_an_internal_error_is_retried_with_a_new_request_id()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
@@ -332,7 +336,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Callers_of_one_client_queue_locally_and_the_next_acquire_is_sent_right_after_the_release()
+    public void Callers_of_one_client_queue_locally_and_the_next_acquire_request_directly_follows_the_release()
     {
         var (holding, _) = _host.AcquireNow();
         object second = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -346,7 +350,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_that_overtook_the_preceding_release_is_retried()
+    public void An_acquire_request_that_overtook_the_preceding_release_request_is_retried()
     {
         var (holding, _) = _host.AcquireNow();
         object next = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -373,7 +377,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void The_next_acquire_of_a_name_waits_until_the_cancel_of_the_previous_one_is_confirmed()
+    public void The_next_acquire_request_for_a_lock_waits_until_the_cancellation_of_the_previous_one_is_confirmed()
     {
         var (operation, _, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
@@ -385,7 +389,8 @@ public sealed class AcquireTests
     }
 
     /// <summary>
-    /// Runs an acquire until it times out. The server responds to keep-alives but not to the acquire.
+    /// Starts an acquire request and advances time until it times out. The server responds to keep-alives but not to
+    /// the acquire request.
     /// </summary>
     private (object Caller, ClientFrame Cancel) TimeOut(Action<AcquireOperation>? started = null)
     {

@@ -10,8 +10,8 @@ using ConfigEntryOf = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Checks that the client does not depend on the thread pool. Blocking work in the pool must not cost a lock, and
-/// blocked callers must still get their results.
+/// Checks that the client does not depend on the thread pool. An application that blocks all pool threads must not lose
+/// its locks, and blocked callers must still get their results.
 /// </summary>
 public sealed class BlockingWorkTests
 {
@@ -39,7 +39,7 @@ public sealed class BlockingWorkTests
     });
 
     [Fact]
-    public Task An_application_with_a_starved_thread_pool_learns_of_a_loss_before_the_lock_is_granted_again() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
+    public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {
         await using CoordinatorClient next = new(new CoordinatorClientOptions
         {
@@ -90,9 +90,9 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public void Every_awaitable_client_method_uses_the_builder_that_keeps_continuations_off_client_threads()
+    public void Every_async_client_method_uses_the_method_builder_that_keeps_continuations_off_client_threads()
     {
-        // These methods return the task of another method that uses the builder.
+        // These methods only return the task of another method, which uses the client's custom async method builder.
         string[] passedOn =
         [
             "CoordinatorLocks.AcquireAsync", "CoordinatorLocks.TryAcquireAsync", "CoordinatorReaderWriterLocks.AcquireReadLockAsync",
@@ -101,16 +101,16 @@ public sealed class BlockingWorkTests
             "CoordinatorConfiguration.PutJsonAsync", "CoordinatorClient.DisposeAsync", "CoordinatorSession.DisposeAsync",
             "HoldingHandle.DisposeAsync", "LeaseHandle.DisposeAsync", "KeptKey.DisposeAsync",
             "CoordinatorJobs.PauseAsync", "CoordinatorJobs.ResumeAsync", "CoordinatorJobs.RunNowAsync", "CoordinatorJobs.RemoveAsync", "JobRun.EndAsync",
-            // These methods run the caller's own work, or need the thread pool like any other work.
+            // These methods run code that the caller supplies or that needs the thread pool anyway.
             "HoldingHandle.RunAsync", "LeaseHandle.RunAsync", "KeptKey.get_Kept",
-            // Only the client's own methods await these.
+            // These methods are awaited only by other methods of the client, never by application code.
             "CoordinatorHoldings.AcquireAsync", "CoordinatorHoldings.TryAcquireAsync", "CoordinatorConfiguration.WriteAsync",
         ];
         string[] wrong =
         [
             .. typeof(CoordinatorClient).Assembly.GetExportedTypes()
                 .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.DeclaredOnly))
-                // The other packages can also call internal methods.
+                // Internal methods are checked too, because the other Coordinator packages can call them.
                 .Where(method => (method.IsPublic || method.IsAssembly) && method.ReturnType.Name.Contains("Task", StringComparison.Ordinal)
                     && method.GetCustomAttribute<AsyncMethodBuilderAttribute>()?.BuilderType.Namespace != typeof(CallerTask).Namespace)
                 .Select(method => $"{method.DeclaringType!.Name}.{method.Name}").Distinct().Except(passedOn),
@@ -140,7 +140,8 @@ public sealed class BlockingWorkTests
                 cluster.End(session);
             return true;
         });
-        // A client that is reconnecting learns of the loss from its next keep-alive.
+        // A client that is reconnecting misses this notification. It learns that its session ended from the response to
+        // its next keep-alive.
         foreach (long session in handles.Select(handle => handle.SessionId).Distinct())
             silo.Push(new ServerFrame { SessionEnded = new SessionEnded { SessionId = session } });
         Assert.True(await Task.Run(() => told.Wait(Patience)));
@@ -182,13 +183,13 @@ public sealed class BlockingWorkTests
     }
 
     /// <summary>
-    /// Runs a scenario against a process that holds the lock "a". If the process stalls for longer than
-    /// <paramref name="standstillMax"/>, or the server stalls for a second, the lock can legitimately be lost or the
-    /// loss reported late. The scenario is then repeated.
+    /// Runs a scenario against a child process that holds the lock "a". A stall of the process (longer than
+    /// <paramref name="standstillMax"/>) or of the server (longer than one second) can cause the process to lose the
+    /// lock or to report the loss late. The scenario is repeated in that case.
     /// </summary>
     /// <param name="course">
-    /// The scenario. It returns the loss report of the process if the report was unexpected, and otherwise
-    /// <see langword="null"/>.
+    /// The scenario. It returns <see langword="null"/> on success, or the unexpected lock loss report that the process
+    /// printed.
     /// </param>
     private static async Task HoldAsync(TimeSpan standstillMax, Func<FakeSilo, UserProcess, Task<string?>> course)
     {

@@ -4,8 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests time that passes only on the wall clock, because the clock was set or the machine was paused. The client
-/// queries the cluster and treats anything that is not confirmed quickly as lost (rule 13).
+/// Tests jumps of the wall clock that the monotonic clock does not show, which occur when the clock is set or the
+/// machine is paused. After a jump, the client asks the cluster to confirm its sessions and leases. It treats them as
+/// lost unless they are confirmed quickly (safety rule 13).
 /// </summary>
 public sealed class ClockJumpTests
 {
@@ -33,7 +34,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void An_unconfirmed_session_is_lost_one_second_after_the_jump_and_the_reason_is_logged()
+    public void A_session_is_lost_if_the_cluster_does_not_confirm_it_within_one_second_after_a_clock_jump()
     {
         _host.AcquireNow();
         _host.Pass(Instant, Hour);
@@ -46,7 +47,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_response_to_a_keep_alive_sent_before_the_jump_does_not_confirm_or_extend_the_session()
+    public void The_response_to_a_keep_alive_sent_before_a_clock_jump_does_not_confirm_or_extend_the_session()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -59,7 +60,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_jump_that_stops_short_of_the_deadline_does_not_move_the_deadline()
+    public void A_clock_jump_shorter_than_the_remaining_session_time_does_not_move_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, MachineHost.Validity / 2);
@@ -78,7 +79,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_grant_that_arrives_after_a_jump_is_returned_only_once_the_session_is_confirmed()
+    public void A_lock_granted_after_a_clock_jump_is_returned_only_after_the_cluster_confirms_the_session()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Pass(Instant, Hour);
@@ -95,7 +96,7 @@ public sealed class ClockJumpTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_clock_jump_renews_a_lease_immediately_even_if_it_is_renewed_manually(bool isRenewed)
+    public void A_clock_jump_triggers_an_immediate_lease_renewal_even_if_automatic_renewal_is_off(bool isRenewed)
     {
         AcquireLeaseOperation acquire = new(new AcquireLease { Name = "l", TtlUs = 10_000_000 }, isRenewed);
         object caller = _host.Submit(acquire);
@@ -116,7 +117,7 @@ public sealed class ClockJumpTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_clock_jump_rereads_the_remaining_MaxHold_time_from_the_cluster(bool isHeld)
+    public void After_a_clock_jump_the_client_queries_the_cluster_for_the_remaining_maximum_hold_time(bool isHeld)
     {
         Holding holding = HoldForTwoHours();
 
@@ -137,7 +138,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_jump_first_seen_by_another_thread_at_a_later_instant_is_checked_once_at_that_instant()
+    public void A_clock_jump_detected_by_another_thread_is_checked_once_when_the_client_reaches_the_detection_time()
     {
         Holding holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;

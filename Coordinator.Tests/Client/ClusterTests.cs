@@ -4,7 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests the client's peer management: its requests, the responses and the effect of a lost connection.
+/// Tests the client methods that describe a group and add or remove its peers, including their behavior when a response
+/// is lost.
 /// </summary>
 public sealed class ClusterTests
 {
@@ -73,7 +74,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public async Task Without_a_response_a_change_has_an_unknown_outcome_and_a_describe_times_out()
+    public async Task Without_a_response_a_leadership_transfer_has_an_unknown_outcome_and_DescribeAsync_times_out()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(new CoordinatorClientOptions

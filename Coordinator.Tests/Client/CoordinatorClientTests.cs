@@ -51,7 +51,8 @@ public sealed class CoordinatorClientTests
         };
         await using CoordinatorClient client = new(options);
 
-        // The first group's loop forwards this request, having just learned that a second group exists.
+        // The client loop of group 0 learns that group 1 exists and tries to start a thread for that group, which
+        // fails.
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], Patience));
 
         Assert.Equal(ErrorCode.Overloaded, refused.Code);
@@ -61,7 +62,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_attempt()
+    public async Task An_access_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_connection_attempt()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         int asked = 0;
@@ -78,7 +79,7 @@ public sealed class CoordinatorClientTests
         });
         long from = Stopwatch.GetTimestamp();
         Assert.Null(await client.Configuration.GetAsync("missing"));
-        // A token that is older than five seconds is requested again.
+        // The client requests a new access token if the previous one is older than five seconds.
         Assert.InRange(asked, 1, 1 + (int)(Stopwatch.GetElapsedTime(from) / TimeSpan.FromSeconds(5)));
     }
 
@@ -205,7 +206,7 @@ public sealed class CoordinatorClientTests
         int seen = 0;
         silo.Intercept = (frame, _) =>
         {
-            // The first put is executed, but its response is lost with the connection.
+            // The first write request is executed, but the connection breaks before its response is sent.
             if (frame.Command?.PutConfig is null || Interlocked.Increment(ref seen) > 1)
                 return false;
             silo.Look(cluster =>
@@ -223,7 +224,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_waiting_acquire_survives_a_broken_connection_and_keeps_its_position()
+    public async Task A_waiting_acquire_request_survives_a_broken_connection_and_keeps_its_queue_position()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
@@ -253,7 +254,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [first.Address, second.Address],
-            // The timeout of each connection is a quarter of this TTL.
+            // The client abandons an unresponsive connection after a quarter of the session TTL.
             SessionTtl = TimeSpan.FromSeconds(12),
             RequestTimeout = Patience,
         });
@@ -331,7 +332,7 @@ public sealed class CoordinatorClientTests
                 queued.TrySetResult();
             if (frame.Command?.CancelWait is null)
                 return false;
-            // Drop the first cancel, so that the client has to resend it.
+            // Drop the first cancel request, so that the client has to resend it.
             return cancelSeen.TrySetResult();
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan, cancellation.Token);
@@ -365,7 +366,8 @@ public sealed class CoordinatorClientTests
                 return 0;
             });
         }
-        // The client may detect the jump on its own and query the server.
+        // The client may detect the clock jump in the background. Delay the server's responses until ValidUntil has
+        // been checked.
         TaskCompletionSource looked = new();
         silo.Intercept = (_, _) => !looked.Task.Wait(Patience);
         time.JumpWall(TimeSpan.FromHours(1));
@@ -379,7 +381,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_handle_checked_right_after_a_pause_reports_the_loss_before_any_thread_has_noticed_it()
+    public async Task After_a_process_pause_ThrowIfLost_reports_the_lost_lock_before_any_background_thread_notices()
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -411,7 +413,8 @@ public sealed class CoordinatorClientTests
             options.SessionTtl = TimeSpan.FromSeconds(1);
             options.LoggerFactory = new RecordedLog(level =>
             {
-                // A slow first connection also logs a warning.
+                // Block only on warnings that are logged after the lock is acquired, because a slow first connection
+                // also logs a warning.
                 if (level < LogLevel.Warning || !acquired.Task.IsCompleted || unblock.IsSet)
                     return;
                 blocked.TrySetResult();
@@ -432,7 +435,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_session_ended_by_the_cluster_loses_its_locks_and_the_next_acquire_opens_a_new_session()
+    public async Task When_the_cluster_ends_a_session_its_locks_are_lost_and_the_next_acquire_call_opens_a_new_session()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
@@ -482,7 +485,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_client_without_a_free_wait_slot_still_acquires_a_free_lock_and_writes()
+    public async Task A_client_at_its_limit_of_waiting_requests_can_still_acquire_a_free_lock_and_write_keys()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient other = Connect(silo);
@@ -504,7 +507,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Invalid_names_waits_keys_and_options_are_rejected_before_anything_is_sent()
+    public async Task Invalid_arguments_and_options_are_rejected_before_anything_is_sent()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", Patience));
@@ -531,11 +534,11 @@ public sealed class CoordinatorClientTests
     [Theory]
     [InlineData(0)]
     [InlineData(Timeout.Infinite)]
-    public async Task An_acquire_fails_with_the_reason_if_MaxHold_keeps_expiring_before_the_grant_arrives(int waitMs)
+    public async Task Acquiring_fails_with_an_explanation_if_MaxHold_repeatedly_expires_before_the_grant_arrives(int waitMs)
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        // These margins leave less than 100 ms of a one-second MaxHold.
+        // These clock drift margins reduce a MaxHold of one second to less than 100 ms of usable time.
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.TimeProvider = time;

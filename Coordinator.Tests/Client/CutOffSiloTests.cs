@@ -12,8 +12,8 @@ public sealed class CutOffSiloTests
     private static readonly string[] Two = ["http://one", "http://two"];
 
     /// <summary>
-    /// A server that serves serializable reads from its own state. It rejects other requests with
-    /// <see cref="Refusal"/>, or ignores them if that is <see langword="null"/>.
+    /// Simulates a partitioned server, which serves only serializable reads from its own state. It rejects other
+    /// requests with the error code <see cref="Refusal"/>, or ignores them if that property is <see langword="null"/>.
     /// </summary>
     private sealed class CutOffSilo(MachineHost host)
     {
@@ -53,7 +53,7 @@ public sealed class CutOffSiloTests
     [Theory]
     [InlineData(ErrorCode.NoQuorum)]
     [InlineData(null)]
-    public void A_session_and_its_waits_move_to_a_server_that_reaches_a_quorum(ErrorCode? refusal)
+    public void The_client_moves_its_session_and_waiting_requests_to_a_server_that_has_a_quorum(ErrorCode? refusal)
     {
         MachineHost host = new(1024, Two);
         host.AcquireNow("held");
@@ -123,7 +123,8 @@ public sealed class CutOffSiloTests
         }
 
         Assert.All(stays.TakeLast(2), stay => Assert.InRange(stay, TimeSpan.FromSeconds(15), TimeSpan.FromSeconds(24)));
-        // A quorum resets the backoff, so the client switches quickly the next time the quorum is lost.
+        // A period with a quorum resets the backoff, so the client switches servers quickly the next time the quorum is
+        // lost.
         watch.Host.HasQuorum = true;
         watch.Host.PassTicking(TimeSpan.FromMinutes(2));
         int connects = watch.Host.Connects.Count;

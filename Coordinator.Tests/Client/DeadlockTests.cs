@@ -17,7 +17,7 @@ public sealed class DeadlockTests
     private byte _sessions;
 
     [Fact]
-    public void The_acquire_that_closes_a_lock_cycle_is_rejected_if_all_callers_enable_deadlock_detection()
+    public void With_deadlock_detection_enabled_the_acquire_request_that_would_cause_a_deadlock_is_rejected()
     {
         Hold(_a, "x", true);
         Hold(_b, "y", true);
@@ -56,7 +56,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void Waiting_campaigns_are_not_counted_as_part_of_a_deadlock_cycle()
+    public void Waiting_election_candidates_are_not_counted_as_part_of_a_deadlock_cycle()
     {
         Acquire(_a, "cleaner", kind: HoldingKind.Election);
         Acquire(_b, "reporter", kind: HoldingKind.Election);
@@ -70,7 +70,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void A_client_that_waits_for_its_own_lock_logs_it_or_is_rejected_if_detection_is_enabled()
+    public void Waiting_for_a_lock_that_the_same_client_holds_is_logged_or_with_deadlock_detection_rejected()
     {
         Hold(_a, "x");
         object nested = Acquire(_a, "x");
@@ -111,7 +111,8 @@ public sealed class DeadlockTests
     {
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {
-            // Every host numbers its nonces from 1, and hosts with the same nonce would share a session.
+            // Every test client numbers its session nonces from 1. Replace the nonce, because clients with the same
+            // nonce would share a session.
             if (frame.Command?.CreateSession is { } create)
                 create.Nonce = ByteString.CopyFrom([.. Enumerable.Repeat(++_sessions, 16)]);
             if (frame.KeepAlive is not null)

@@ -6,15 +6,15 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that a client continues in a new session when its session holds the maximum number of locks. The locks, waits
-/// and keys of the first session stay in that session for their normal lifetime.
+/// Tests that a client opens a new session when its session is full, that is, holds the maximum number of locks.
+/// Existing locks, waiting requests and session-bound keys stay in the full session until they end normally.
 /// </summary>
 public sealed class DrainedSessionTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_full_session_is_closed_after_its_last_wait_and_lock_end()
+    public void A_full_session_is_closed_when_it_has_no_more_locks_or_waiting_requests()
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Drain();
@@ -28,7 +28,7 @@ public sealed class DrainedSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_full_session_with_bound_keys_stays_open_until_the_client_shuts_down(bool isTransacted)
+    public void A_full_session_with_session_bound_keys_stays_open_until_the_client_shuts_down(bool isTransacted)
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Assert.Equal(7, Put(isBound: true, isTransacted).Command.SessionId);
@@ -45,7 +45,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Further_bound_keys_use_the_same_session_so_that_sessions_do_not_accumulate()
+    public void New_session_bound_keys_use_the_session_that_already_has_such_keys()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Put(isBound: true);
@@ -69,7 +69,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Readers_reenter_a_lock_in_its_session_regardless_of_the_number_of_requests()
+    public void Any_number_of_readers_reenter_a_read_lock_in_the_session_that_holds_it()
     {
         AcquireRequest read = new() { Names = ["a"], IsShared = true };
         _host.StartAcquire(TimeSpan.Zero);
@@ -97,7 +97,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void If_a_new_session_is_rejected_later_requests_keep_using_the_full_session()
+    public void If_the_cluster_rejects_a_new_session_later_requests_keep_using_the_full_session()
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
@@ -123,7 +123,9 @@ public sealed class DrainedSessionTests
         Assert.All(held, handle => Assert.True(handle.IsHeld));
     }
 
-    /// <summary>Reports session 7 as full, so that session 8 takes over.</summary>
+    /// <summary>
+    /// Makes the server report that session 7 is full, so that the client opens session 8 for new requests.
+    /// </summary>
     private void Drain()
     {
         _host.Submit(new AcquireOperation("one too many", TimeSpan.Zero));

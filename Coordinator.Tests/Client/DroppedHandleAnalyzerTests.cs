@@ -42,7 +42,7 @@ public sealed class DroppedHandleAnalyzerTests
     public async Task A_handle_that_is_disposed_or_passed_to_other_code_causes_no_warning(string code) => Assert.Empty(await WarningsAsync(code));
 
     [Fact]
-    public async Task Abandoning_an_acquire_with_WaitAsync_causes_a_separate_warning() => Assert.Equal(
+    public async Task Calling_WaitAsync_on_the_task_of_an_acquire_call_causes_warning_COORD002() => Assert.Equal(
         ["COORD002"], await WarningsAsync("await using var held = await client.Locks.AcquireAsync(\"a\").WaitAsync(TimeSpan.FromSeconds(1));"));
 
     private static async Task<string[]> WarningsAsync(string code)

@@ -53,7 +53,8 @@ internal sealed class FakeCluster(int group = 0)
     }
 
     /// <summary>
-    /// Executes a command once. <paramref name="answer"/> is called immediately, or when the wait ends.
+    /// Executes a command at most once. The <paramref name="answer"/> callback is called immediately or, for a queued
+    /// acquire request, when its wait ends.
     /// </summary>
     public void Execute(Command command, Action<CommandAnswer> answer)
     {
@@ -172,7 +173,7 @@ internal sealed class FakeCluster(int group = 0)
 
     private CommandResult? Acquire(FakeSession session, Command command)
     {
-        // Behave like a version that does not support upgradeable locks.
+        // Behave like a server version that does not support upgradeable locks.
         if (command.AcquireLock is { Shared: true, Upgrade: true })
             return Result(Outcome.None, ErrorCode.InvalidRequest);
         FakeLock held = Lock(command.AcquireLock.Name);
@@ -207,7 +208,8 @@ internal sealed class FakeCluster(int group = 0)
                 return new CommandResult { Outcome = Outcome.Cancelled, Token = granted.Token };
             }
         }
-        // The cancel arrived before its acquire, so the acquire must never be executed.
+        // The cancel request arrived before the acquire request that it cancels, so that acquire request must never be
+        // executed.
         return session.TryRefuse(cancel.RequestId, Result(Outcome.Cancelled))
             ? Result(Outcome.Cancelled)
             : Result(Outcome.None, ErrorCode.NotWaiting);
@@ -220,8 +222,8 @@ internal sealed class FakeCluster(int group = 0)
         if (held.Line.First is not { } next)
             return;
         held.Line.RemoveFirst();
-        // When one entry (the end of a session) causes two grants, they are for different names. The tokens of each
-        // name still increase.
+        // A single log entry, such as the end of a session, can grant two locks. They are always different locks, so
+        // the tokens of each lock still increase.
         (held.Holder, held.Token, held.RequestId) = (next.Value.Session.Id, ++Index, next.Value.RequestId);
         next.Value.Session.Finish(held.RequestId,
             new CommandResult { Outcome = Outcome.Granted, Token = held.Token, Floor = held.Token });

@@ -107,7 +107,7 @@ internal sealed class FakeSilo : IAsyncDisposable
         }
         catch (WebSocketException)
         {
-            // The client or Break closed the connection.
+            // The client closed the connection, or the test called Break.
         }
         outgoing.Writer.TryComplete();
         await writing;

@@ -97,10 +97,16 @@ internal sealed class FaultyClient
         }, Clock);
     }
 
-    /// <summary>The locks that callers rely on: granted, and neither released nor lost.</summary>
+    /// <summary>
+    /// The locks that the callers of this client believe they hold. They were granted and have not been released or
+    /// reported as lost.
+    /// </summary>
     public HashSet<Holding> Believed { get; } = [];
 
-    /// <summary>The believed locks that the client would report as held at this moment.</summary>
+    /// <summary>
+    /// The locks in <see cref="Believed"/> whose session deadline has not passed yet, which the client would therefore
+    /// report as held.
+    /// </summary>
     public IEnumerable<Holding> Certain =>
         Believed.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
 

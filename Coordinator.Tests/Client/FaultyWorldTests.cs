@@ -10,7 +10,7 @@ public sealed class FaultyWorldTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void No_two_clients_rely_on_the_same_lock_and_no_lock_or_wait_leaks(int part) =>
+    public void No_two_clients_believe_they_hold_the_same_lock_and_no_lock_or_waiting_request_leaks(int part) =>
         TestSeeds.Run(part * 1000, 60, Play);
 
     private static void Play(int seed)
@@ -43,7 +43,7 @@ public sealed class FaultyWorldTests
         Assert.True(submitted > 0);
         Assert.Empty(world.Cluster.Held);
         Assert.Equal(0, world.Cluster.Waiting);
-        // Every acquire and release completed exactly once.
+        // Every acquire request and every release request completed exactly once.
         Assert.True(world.Clients.Sum(client => client.Completed.Count) >= submitted);
         Assert.All(world.Cluster.Sessions.Values, session => Assert.True(session.Results < 100));
     }

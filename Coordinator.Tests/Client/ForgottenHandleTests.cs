@@ -6,7 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that the client releases a garbage-collected handle instead of holding it for the lifetime of the process.
+/// Tests that the client releases the lock of a garbage-collected handle instead of holding the lock for the lifetime
+/// of the process.
 /// </summary>
 public sealed class ForgottenHandleTests
 {
@@ -63,7 +64,9 @@ public sealed class ForgottenHandleTests
         _ => await client.Leases.AcquireAsync("a", "me", TimeSpan.FromSeconds(10)),
     };
 
-    /// <summary>Starts an acquire and abandons it with <c>WaitAsync</c>, which does not cancel the acquire.</summary>
+    /// <summary>
+    /// Starts to acquire a lock and stops waiting through <c>WaitAsync</c>, which does not cancel the acquire request.
+    /// </summary>
     private static async Task LeaveAsync(CoordinatorClient client) =>
         await Assert.ThrowsAsync<TimeoutException>(() => client.Locks.AcquireAsync("a").WaitAsync(TimeSpan.FromMilliseconds(1)));
 
@@ -75,7 +78,7 @@ public sealed class ForgottenHandleTests
             Assert.True(Stopwatch.GetElapsedTime(since) < Patience, "The forgotten handle was not released in time.");
             GC.Collect();
             GC.WaitForPendingFinalizers();
-            // Continue on another stack that holds no reference to the handle.
+            // Yield, so that the test continues on a new call stack that holds no reference to the handle.
             await Task.Delay(1);
         }
     }

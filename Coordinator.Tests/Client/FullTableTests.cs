@@ -5,8 +5,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests a full request table. The group keeps a limited number of results per session until the client confirms them.
-/// However the confirmation is delayed, locks must remain releasable at every feature level.
+/// Tests a session whose request table is full. The table stores a limited number of request results until the client
+/// confirms that it has received them. Even if that confirmation is delayed, the client must be able to release its
+/// locks at every feature level.
 /// </summary>
 public sealed class FullTableTests
 {
@@ -15,7 +16,7 @@ public sealed class FullTableTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.ReleasesAlwaysPass)]
-    public void Locks_acquired_after_a_long_wait_began_can_all_be_released(int level)
+    public void Locks_can_all_be_released_while_an_earlier_acquire_request_of_the_session_is_still_waiting(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost leader = cluster.Add();
@@ -59,7 +60,7 @@ public sealed class FullTableTests
     }
 
     [Fact]
-    public void An_acquire_rejected_by_a_full_table_can_be_canceled_and_its_name_acquired_again()
+    public void An_acquire_request_rejected_by_a_full_request_table_can_be_canceled_and_the_lock_acquired_later()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
         MachineHost client = cluster.Add();

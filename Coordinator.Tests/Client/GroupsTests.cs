@@ -29,7 +29,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
-    public async Task Each_name_is_routed_to_its_group_over_a_connection_opened_on_first_use()
+    public async Task Each_request_is_routed_to_its_group_over_a_connection_that_is_opened_on_first_use()
     {
         await using LockHandle first = await _client.Locks.AcquireAsync(OfGroup0, Patience);
         Assert.Equal(1, _silo.Accepted);
@@ -48,7 +48,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_upgradeable_lock_is_rejected_by_older_servers_with_advice_to_confirm_the_upgrade()
+    public async Task An_upgradeable_lock_is_rejected_by_older_servers_with_advice_to_confirm_the_cluster_upgrade()
     {
         CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(
             () => _client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(OfGroup1, Patience));
@@ -205,7 +205,8 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         });
         await lost.Task.WaitAsync(Patience);
 
-        // These responses arrive after the pushed frame on the same connections.
+        // Wait for a response from each of the other two groups. The responses arrive after the SessionEnded frame, so
+        // the client has then processed that frame on every connection.
         await _client.Configuration.PutAsync(OfGroup0, "x");
         await _client.Configuration.PutAsync(OfGroup2, "x");
         Assert.False(held[0].LostToken.IsCancellationRequested);

@@ -33,7 +33,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task An_acquire_blocked_by_AtLeastFor_fails_with_the_reason()
+    public async Task Acquiring_a_lock_that_is_still_reserved_by_AtLeastFor_fails_with_the_remaining_time()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -78,7 +78,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task RunAsync_throws_if_the_work_returns_normally_after_the_loss()
+    public async Task RunAsync_throws_if_the_lock_was_lost_even_when_the_callback_returns_normally()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -96,7 +96,7 @@ public sealed class HandleTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task RunAsync_starts_no_work_on_a_lost_or_released_handle(bool isReleased)
+    public async Task RunAsync_does_not_invoke_the_callback_on_a_lost_or_released_handle(bool isReleased)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -112,7 +112,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task RunAsync_allows_the_work_to_release_the_handle()
+    public async Task RunAsync_allows_the_callback_to_release_the_handle()
     {
         await using TestCluster cluster = new();
         await using LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a", CancellationToken.None);
@@ -149,7 +149,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task Disposing_an_expired_lease_does_not_release_its_successor()
+    public async Task Disposing_an_expired_lease_does_not_release_the_lease_of_the_next_holder()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -204,7 +204,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task An_upgrade_granted_before_it_was_canceled_leaves_the_reader_with_the_new_token()
+    public async Task A_lock_upgrade_that_was_granted_before_its_cancellation_leaves_a_read_lock_with_the_new_token()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -237,7 +237,8 @@ public sealed class HandleTests
         AcquireOptions options = new() { RefusesDeadlock = isOfTheClient ? null : true };
         CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = isOfTheClient);
         CoordinatorClient second = cluster.CreateClient("second", client => client.RefusesDeadlocks = isOfTheClient);
-        // The upgradeable acquire would wait for the client's own read lock, which was taken with deadlock detection.
+        // The request for an upgradeable read lock would wait for the read lock that the same client holds. Deadlock
+        // detection therefore rejects it.
         await using (await first.ReaderWriterLocks.AcquireReadLockAsync("x", options))
             await RefusedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
 

@@ -36,7 +36,7 @@ public sealed class KeptKeyTests
     }
 
     [Fact]
-    public async Task The_key_ends_with_its_client_and_dispose_leaves_a_value_written_by_another_client()
+    public async Task A_kept_key_is_deleted_when_its_client_stops_but_not_after_another_client_overwrote_it()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -58,7 +58,7 @@ public sealed class KeptKeyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Dispose_deletes_the_key_even_if_the_put_that_restored_it_had_an_unknown_outcome(bool isPutAgain)
+    public async Task Dispose_deletes_the_key_even_if_the_write_that_restored_it_had_an_unknown_outcome(bool isPutAgain)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -89,7 +89,7 @@ public sealed class KeptKeyTests
     [InlineData(ErrorCode.QuotaExceeded, true)]
     [InlineData(ErrorCode.PermissionDenied, false)]
     [InlineData(ErrorCode.SessionNotFound, false)]
-    public async Task Transient_errors_are_retried_and_permanent_errors_end_the_kept_key(ErrorCode code, bool isTriedAgain)
+    public async Task A_kept_key_retries_after_transient_errors_and_stops_after_permanent_errors(ErrorCode code, bool isTriedAgain)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -106,7 +106,8 @@ public sealed class KeptKeyTests
     }
 
     /// <summary>
-    /// Injects configuration failures. A put fails after it has been applied. A delete or watch fails before it starts.
+    /// Wraps the configuration API and injects failures. <c>PutAsync</c> fails after the write has been applied.
+    /// <c>DeleteAsync</c> and <c>WatchAsync</c> fail without sending a request.
     /// </summary>
     private sealed class Unreliable(CoordinatorConfiguration inner) : CoordinatorConfiguration
     {

@@ -25,7 +25,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_cached_lock_is_reacquired_from_the_cluster_while_its_session_is_in_doubt()
+    public void A_cached_lock_is_reacquired_from_the_cluster_while_its_session_is_unconfirmed_after_a_clock_jump()
     {
         Release(Acquire());
         _host.Pass(TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1));
@@ -56,13 +56,13 @@ public sealed class KeptLockTests
         Ask();
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
         Assert.Empty(_host.Asked);
-        // The next acquire goes to the cluster, after the release.
+        // The lock is no longer cached, so the next acquire request is sent to the cluster.
         _host.Submit(new AcquireOperation(Request, TimeSpan.Zero));
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
     [Fact]
-    public void A_cached_lock_in_use_that_another_client_requests_is_released_with_its_handle()
+    public void A_cached_lock_that_another_client_requests_while_it_is_in_use_is_released_together_with_its_handle()
     {
         Holding holding = Acquire();
         Ask();
@@ -74,7 +74,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void An_acquire_with_different_options_releases_the_cached_lock_and_goes_to_the_cluster()
+    public void Acquiring_a_cached_lock_with_different_options_releases_it_and_requests_it_from_the_cluster()
     {
         Release(Acquire());
         _host.Submit(new AcquireOperation("a", TimeSpan.Zero));

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests the behavior that is specific to each kind of grant: readers, upgrades, permits, multi-lock acquires and
-/// reentry.
+/// Tests the client behavior that is specific to read locks, lock upgrades, semaphore permits, requests for several
+/// locks and reentrant locks.
 /// </summary>
 public sealed class KindsTests
 {
@@ -105,7 +105,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgrade_waits_until_the_cancel_of_the_previous_upgrade_is_confirmed()
+    public void A_lock_upgrade_waits_until_the_cancellation_of_the_previous_upgrade_is_confirmed()
     {
         Holding read = GrantNow(Read("a"), 42);
         AcquireOperation cancelled = new(read, FiveSeconds);
@@ -167,7 +167,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Releasing_a_lock_rejects_its_upgrade_that_is_waiting_locally()
+    public void Releasing_a_read_lock_fails_its_upgrade_request_that_is_waiting_in_the_local_queue()
     {
         Holding first = GrantNow(Read("a"), 42);
         GrantJoin(42);
@@ -191,7 +191,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Only_a_reentrant_acquire_reenters_an_exclusive_lock()
+    public void Only_a_reentrant_acquire_request_reenters_an_exclusive_lock()
     {
         _host.AcquireNow("a", 42);
         object other = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -222,7 +222,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_multi_lock_acquire_waits_in_each_local_queue_and_its_locks_are_released_individually()
+    public void A_request_for_several_locks_waits_in_each_local_queue_and_its_locks_are_released_individually()
     {
         var (held, _) = _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
@@ -248,7 +248,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_zero_wait_multi_lock_acquire_fails_if_this_client_holds_one_of_the_locks()
+    public void A_request_for_several_locks_with_a_zero_timeout_fails_if_the_same_client_holds_one_of_them()
     {
         _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, TimeSpan.Zero));
@@ -285,7 +285,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void An_upgradeable_reader_requests_the_upgrade_right_and_upgrades_like_any_reader()
+    public void An_upgradeable_read_lock_reserves_the_right_to_upgrade_and_is_upgraded_like_any_read_lock()
     {
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         _host.Connect();
@@ -322,11 +322,11 @@ public sealed class KindsTests
     }
 
     /// <summary>
-    /// The first attempt was granted. The retry is rejected by a leader that has not yet applied the feature level
-    /// upgrade.
+    /// The first attempt may have been granted. The retry is rejected by a leader that has not yet applied the feature
+    /// level upgrade, so the client must cancel the request.
     /// </summary>
     [Fact]
-    public void A_resent_acquire_rejected_by_a_leader_at_an_older_feature_level_is_withdrawn()
+    public void A_resent_acquire_request_is_canceled_if_a_leader_at_an_older_feature_level_rejects_it()
     {
         GrantNow(Read("other"), 42);
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));

@@ -7,8 +7,8 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests rule 30: a request that arrives late must not undo or overwrite a later request, even while the session has
-/// other waits.
+/// Tests that a request that arrives late never undoes or overwrites a later request, even while other requests of the
+/// session are waiting for locks (safety rule 30).
 /// </summary>
 public sealed class LateRequestTests
 {
@@ -16,7 +16,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_late_downgrade_does_not_share_the_next_write_lock(int level)
+    public void A_late_downgrade_request_does_not_downgrade_a_write_lock_that_was_acquired_later(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         Holding first = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
@@ -31,7 +31,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_late_downgrade_of_a_released_reentry_does_not_share_the_outer_lock(int level)
+    public void A_late_downgrade_request_from_a_released_inner_handle_does_not_downgrade_the_outer_reentrant_lock(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
@@ -115,7 +115,7 @@ public sealed class LateRequestTests
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
-        // With a lock delay, the client leaves a lost session to expire instead of ending it.
+        // Because the lock has a lock delay, the client lets the lost session expire instead of ending it explicitly.
         Acquire(cluster, client, new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(1) });
         cluster.IsHeldBack = frame => frame.Command?.PutConfig?.Value.ToStringUtf8() == "old";
         object unknown = cluster.Submit(client, Put("old"));
@@ -144,7 +144,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_lock_is_not_released_until_a_write_abandoned_under_it_is_revoked()
+    public void A_lock_is_not_released_until_the_cluster_has_revoked_a_write_that_its_holder_abandoned()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
         Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
@@ -162,7 +162,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_release_waits_for_a_revocation_on_the_other_connection_of_the_same_client()
+    public void A_release_waits_until_an_abandoned_write_on_another_connection_of_the_same_client_is_revoked()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
@@ -179,7 +179,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void Shutdown_releases_locks_after_a_pending_revocation_in_a_session_that_is_left_to_expire()
+    public void Shutdown_revokes_an_abandoned_write_and_then_releases_the_locks_that_are_not_left_to_expire()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
@@ -198,7 +198,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public async Task A_released_handle_cannot_downgrade_the_next_holder_of_a_cached_lock()
+    public async Task A_released_handle_cannot_downgrade_a_cached_lock_that_another_handle_now_holds()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -215,7 +215,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_late_proclamation_does_not_overwrite_a_later_one()
+    public void A_late_update_of_the_election_leader_value_does_not_overwrite_a_later_update()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
         Holding leader = Acquire(cluster, client, new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"] });
@@ -232,7 +232,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_reentrant_lock_can_be_entered_any_number_of_times_behind_a_long_wait(int level)
+    public void A_reentrant_lock_can_be_entered_any_number_of_times_while_an_earlier_request_is_still_waiting(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
@@ -247,7 +247,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_long_wait_keeps_its_place_in_the_queue_across_connections(int level)
+    public void A_long_waiting_acquire_request_keeps_its_queue_position_after_a_reconnect(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost holder = cluster.Add(), first = cluster.Add(), second = cluster.Add();
@@ -265,7 +265,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_long_wait_granted_while_the_client_was_disconnected_completes_after_reconnecting()
+    public void A_waiting_acquire_request_granted_while_the_client_was_disconnected_completes_after_reconnecting()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
@@ -284,7 +284,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_session_with_more_waits_than_its_request_window_still_sends_requests()
+    public void A_session_with_more_waiting_requests_than_its_limit_of_open_requests_can_still_write()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();

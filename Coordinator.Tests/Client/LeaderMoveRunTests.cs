@@ -4,7 +4,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests the behavior of <see cref="LeaderMoveTests"/> over real connections.</summary>
+/// <summary>
+/// Tests over real connections that a busy client moves to the server that hosts the leader.
+/// <see cref="LeaderMoveTests"/> tests the same behavior on the client state machine.
+/// </summary>
 public sealed class LeaderMoveRunTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that a busy client moves to the leader's server, and that nothing is lost during the move or when the move
-/// fails.
+/// Tests that a busy client moves its connection to the server that hosts the group leader. The client must lose no
+/// session, lock or request during the move or when the move fails.
 /// </summary>
 public sealed class LeaderMoveTests
 {
@@ -62,7 +62,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_slow_transaction_cancels_the_move_and_delays_other_requests_only_briefly()
+    public void A_slow_transaction_cancels_the_move_to_the_leader_and_delays_other_requests_only_briefly()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -109,7 +109,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_stream_started_while_the_new_connection_is_opening_cancels_the_move()
+    public void A_watch_started_while_the_connection_to_the_leader_is_opening_cancels_the_move()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -121,7 +121,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_client_that_reads_more_than_it_writes_does_not_move()
+    public void A_client_that_reads_more_than_it_writes_does_not_move_to_the_leader_server()
     {
         _host.AcquireNow();
         for (int i = 0; i < 1000; i++)
@@ -137,7 +137,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_client_that_writes_rarely_has_a_long_wait_or_watches_does_not_move()
+    public void A_client_does_not_move_to_the_leader_server_if_it_rarely_writes_is_waiting_for_a_lock_or_has_a_watch()
     {
         (int waits, int watches) = (1, 2);
         foreach (int kind in (int[])[0, waits, watches])
@@ -177,7 +177,7 @@ public sealed class LeaderMoveTests
             PutThrough(host, TimeSpan.FromMilliseconds(50), Leader, TimeSpan.FromMilliseconds(50));
     }
 
-    /// <summary>Sends one put per interval and responds to each immediately.</summary>
+    /// <summary>Submits one write per interval for the given time, and responds to each write immediately.</summary>
     private static void PutThrough(MachineHost host, TimeSpan time, string leaderHint, TimeSpan interval)
     {
         for (TimeSpan end = host.Now.Monotonic + time; host.Now.Monotonic < end;)

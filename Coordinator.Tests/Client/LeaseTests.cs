@@ -4,7 +4,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests leases, which have no session, are safe to retry and have their own deadline (rule 13).</summary>
+/// <summary>
+/// Tests leases. A lease belongs to no session, its requests are safe to retry, and the client treats it as lost before
+/// the cluster lets it expire (safety rule 13).
+/// </summary>
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
@@ -27,7 +30,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_counts_from_the_renewal_send_time()
+    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_the_new_TTL_starts_when_the_renewal_is_sent()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
@@ -109,7 +112,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_acquire_is_retried_with_the_same_nonce()
+    public void A_lease_acquire_request_is_retried_with_the_same_nonce()
     {
         _host.Submit(Acquire());
         _host.Connect();
@@ -183,7 +186,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void Shutdown_releases_a_lease_that_is_still_being_granted_and_retries_a_pending_release()
+    public void Shutdown_releases_a_lease_that_is_granted_late_and_retries_a_pending_release_request()
     {
         _host.Submit(Acquire());
         _host.Connect();

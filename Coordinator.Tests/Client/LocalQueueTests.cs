@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests tries (acquires with a zero wait) and waits that compete with other callers of the same client, or that reach
-/// a client or server limit.
+/// Tests acquire requests that compete with other callers of the same client, or that reach a limit of the client or
+/// the server. A "try" is an acquire request with a zero timeout.
 /// </summary>
 public sealed class LocalQueueTests
 {
@@ -20,7 +20,7 @@ public sealed class LocalQueueTests
     [InlineData(0, 1)]
     [InlineData(0, FeatureLevels.Known)]
     [InlineData(3, FeatureLevels.Known)]
-    public void Simultaneous_tries_of_a_read_lock_all_succeed(int waitingReaders, int level)
+    public void Simultaneous_zero_timeout_requests_for_a_read_lock_all_succeed(int waitingReaders, int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost client = Connect(cluster);
@@ -34,7 +34,7 @@ public sealed class LocalQueueTests
     [Theory]
     [InlineData(0)]
     [InlineData(3)]
-    public void Simultaneous_tries_of_a_read_lock_all_fail_while_a_writer_holds_it(int waitingReaders)
+    public void Simultaneous_zero_timeout_requests_for_a_read_lock_all_fail_while_a_writer_holds_the_lock(int waitingReaders)
     {
         Take(_cluster, Connect(_cluster), Write);
         MachineHost client = Connect(_cluster);
@@ -47,7 +47,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Exactly_one_of_simultaneous_exclusive_tries_succeeds()
+    public void Exactly_one_of_several_simultaneous_zero_timeout_requests_for_an_exclusive_lock_succeeds()
     {
         MachineHost client = Connect(_cluster);
 
@@ -59,7 +59,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void A_try_of_a_read_lock_succeeds_behind_an_exclusive_try_that_fails()
+    public void A_zero_timeout_read_lock_request_succeeds_when_the_write_lock_request_ahead_of_it_fails()
     {
         Take(_cluster, Connect(_cluster), Read);
         MachineHost client = Connect(_cluster);
@@ -72,7 +72,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void A_try_succeeds_behind_an_acquire_that_is_being_canceled()
+    public void A_zero_timeout_request_succeeds_when_the_request_ahead_of_it_is_being_canceled()
     {
         MachineHost client = Connect(_cluster);
         AcquireOperation canceled = new(Write, Forever);
@@ -87,7 +87,7 @@ public sealed class LocalQueueTests
     [Theory]
     [InlineData(FeatureLevels.GrantsHeldBack)]
     [InlineData(FeatureLevels.Known)]
-    public void A_try_keeps_its_read_lock_when_the_acquire_that_it_joined_is_canceled(int level)
+    public void A_reader_keeps_its_read_lock_when_an_earlier_read_lock_request_of_the_same_client_is_canceled(int level)
     {
         MachinesOnState cluster = new(level);
         (MachineHost client, MachineHost other) = (Connect(cluster), Connect(cluster));
@@ -110,7 +110,7 @@ public sealed class LocalQueueTests
     [InlineData(true, 0, 0)]
     [InlineData(false, 60, 0)]
     [InlineData(false, 60, 1)]
-    public void Callers_behind_an_acquire_without_a_response_time_out_during_an_outage(bool isShared, int firstWaitSeconds, int waitSeconds)
+    public void During_an_outage_callers_queued_behind_a_pending_acquire_request_time_out(bool isShared, int firstWaitSeconds, int waitSeconds)
     {
         MachineHost client = Connect(_cluster);
         AcquireRequest request = isShared ? Read : Write;
@@ -146,7 +146,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Readers_that_waited_together_enter_together_although_another_writer_waits()
+    public void Readers_that_waited_together_all_get_the_lock_although_another_writer_is_waiting()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Holding written = Take(_cluster, other, Write);
@@ -160,7 +160,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void A_try_of_a_read_lock_succeeds_as_soon_as_the_waiting_writer_has_left()
+    public void A_zero_timeout_read_lock_request_succeeds_as_soon_as_the_waiting_writer_has_canceled()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Take(_cluster, client, Read);
@@ -199,7 +199,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Simultaneous_tries_of_a_read_lock_all_succeed_when_another_client_has_only_cached_the_lock()
+    public void Zero_timeout_read_lock_requests_all_succeed_when_another_client_has_only_cached_the_lock()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Holding kept = Take(_cluster, other, Write with { IsKept = true });
@@ -215,7 +215,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void A_bounded_wait_ends_without_the_lock_while_the_queue_of_the_server_is_full()
+    public void An_acquire_request_ends_as_not_acquired_at_its_timeout_while_the_server_queue_is_full()
     {
         MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 1 });
         Take(cluster, Connect(cluster), Write);
@@ -278,12 +278,12 @@ public sealed class LocalQueueTests
 
         Take(_cluster, client, new AcquireRequest { Names = ["free"] });
 
-        // No wait ends at the server, so the client has to try again to find that "d" is free.
+        // The request for "d" is not queued at the server, so the client must retry it to find out that "d" is free.
         _cluster.Submit(other, new ReleaseOperation(held[3]));
         _cluster.Pass(TimeSpan.FromSeconds(1));
         Assert.IsType<Completion.Acquired>(client.Completed[callers[3]]);
 
-        // The wait for "c" takes the place of the wait for "a".
+        // When the request for "a" is granted, the client has room to queue the request for "c" at the server.
         _cluster.Submit(other, new ReleaseOperation(held[0]));
         _cluster.Submit(other, new ReleaseOperation(held[2]));
         Assert.IsType<Completion.Acquired>(client.Completed[callers[2]]);
@@ -301,7 +301,7 @@ public sealed class LocalQueueTests
 
     private static AcquireRequest Permit(string name) => new() { Kind = HoldingKind.Semaphore, Names = [name], Permits = 1, Limit = 1 };
 
-    /// <summary>Submits all acquires before the server sees any of them.</summary>
+    /// <summary>Submits all acquire requests before the server sees any of them.</summary>
     private static object[] Submit(MachineHost client, int count, AcquireRequest request, TimeSpan wait) =>
         [.. Enumerable.Range(0, count).Select(_ => client.Submit(new AcquireOperation(request, wait)))];
 

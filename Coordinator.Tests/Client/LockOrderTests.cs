@@ -4,7 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that multi-lock requests neither starve nor deadlock with code that follows a lock order (rule 20).
+/// Tests that a request for several locks at once does not starve, and does not deadlock with code that acquires locks
+/// one at a time in a fixed order (safety rule 20).
 /// </summary>
 public sealed class LockOrderTests
 {
@@ -20,7 +21,7 @@ public sealed class LockOrderTests
     [InlineData(0, 3)]
     [InlineData(1, 0)]
     [InlineData(1, 3)]
-    public void A_waiter_that_is_blocked_by_a_holder_does_not_block_that_holder(int waiterClient, int seconds)
+    public void A_multi_lock_request_does_not_block_the_holder_that_it_waits_for(int waiterClient, int seconds)
     {
         Holding a = Take(0, "a");
         object both = Ask(waiterClient, "a", "b");
@@ -39,7 +40,7 @@ public sealed class LockOrderTests
     [InlineData(1, 0)]
     [InlineData(1, 1)]
     [InlineData(1, 2)]
-    public void A_waiter_that_is_blocked_by_a_holder_through_a_third_task_lets_that_holder_pass(int middleClient, int waiterClient)
+    public void A_multi_lock_request_does_not_block_a_holder_that_it_waits_for_indirectly_through_a_third_task(int middleClient, int waiterClient)
     {
         Take(0, "b");
         Take(middleClient, "a");
@@ -147,7 +148,8 @@ public sealed class LockOrderTests
     }
 
     /// <summary>
-    /// A task that repeatedly performs the acquires of a plan in order, holds the locks for a while and releases them.
+    /// Simulates a task that repeatedly acquires the locks that <paramref name="plan"/> returns, in order, holds them
+    /// for a while and releases them.
     /// </summary>
     private sealed class Worker(MachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
     {

@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests the client state machine of one group in a three-group cluster: how it labels frames, which frames it ignores
-/// and which operations it hands to other groups.
+/// Tests the client state machine for one group of a three-group cluster. The tests check the group number in sent
+/// frames, which received frames are ignored, and which operations are rerouted to other groups.
 /// </summary>
 public sealed class MachineGroupTests
 {
@@ -15,7 +15,7 @@ public sealed class MachineGroupTests
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(5);
 
     [Fact]
-    public void Every_frame_carries_the_group_of_the_machine()
+    public void Every_frame_carries_the_group_number_of_the_state_machine_that_sent_it()
     {
         MachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
         host.Submit(new AcquireOperation(OfGroup1, Wait));
@@ -98,7 +98,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Operations_for_other_groups_are_returned_unsent_and_in_order_after_the_first_welcome()
+    public void Operations_for_other_groups_are_returned_for_rerouting_in_order_once_the_group_count_is_known()
     {
         MachineHost host = new();
         object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), Scope.Of(OfGroup2)));
@@ -153,7 +153,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Waiting_for_the_first_welcome_can_time_out_be_canceled_or_be_stopped()
+    public void Waiting_for_the_first_Welcome_frame_ends_on_timeout_cancellation_or_shutdown()
     {
         MachineHost host = new();
         object late = host.Submit(new GreetOperation());

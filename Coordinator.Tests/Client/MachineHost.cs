@@ -11,7 +11,10 @@ internal sealed class MachineHost
 {
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
 
-    /// <summary>The 10 s TTL minus the drift margin of 1 % and 20 ms.</summary>
+    /// <summary>
+    /// How long the client considers its session valid: the TTL of 10 s minus the clock drift margin (1 % of the TTL
+    /// plus 20 ms).
+    /// </summary>
     public static readonly TimeSpan Validity = TimeSpan.FromMilliseconds(9880);
 
     private readonly List<ClientFrame> _questions = [];
@@ -64,28 +67,29 @@ internal sealed class MachineHost
 
     public List<int> Disconnects { get; } = [];
 
-    /// <summary>The connections that the machine asked to open in addition to the current one.</summary>
+    /// <summary>The connections that the state machine asked to open in addition to its current connection.</summary>
     public List<(int Link, string Endpoint)> ConnectsBeside { get; } = [];
 
     /// <summary>The sent frames that the test has not examined yet.</summary>
     public Queue<ClientFrame> Sent { get; } = new();
 
     /// <summary>
-    /// The session watches that the machine sends to learn about its grants. If <see cref="ShowsObservers"/> is set,
-    /// they go to <see cref="Sent"/> instead.
+    /// The watch requests with which the client observes the grants of its own session. If <see cref="ShowsObservers"/>
+    /// is set, these requests are added to <see cref="Sent"/> instead.
     /// </summary>
     public List<ClientFrame> Observers { get; } = [];
 
     public bool ShowsObservers { get; init; }
 
     /// <summary>
-    /// Whether the server reaches a quorum. If it does, the machine's quorum probes get a response automatically.
+    /// Whether the simulated server has a quorum. If it does, it responds automatically to the queries with which the
+    /// client checks for a quorum.
     /// </summary>
     public bool HasQuorum { get; set; } = true;
 
     public Dictionary<object, Completion> Completed { get; } = [];
 
-    /// <summary>The items that streams delivered, in order.</summary>
+    /// <summary>The events that watches delivered to their callers, in order.</summary>
     public List<ClientEffect.Arrived> Arrived { get; } = [];
 
     public List<Session> Opened { get; } = [];
@@ -100,7 +104,7 @@ internal sealed class MachineHost
 
     public List<ClientEvent> Logged { get; } = [];
 
-    /// <summary>The type names of the effects, in order, for tests that check ordering.</summary>
+    /// <summary>The type names of the effects that the state machine produced, in order.</summary>
     public List<string> Order { get; } = [];
 
     public bool IsStopped { get; private set; }
@@ -224,7 +228,8 @@ internal sealed class MachineHost
     }
 
     /// <summary>
-    /// Submits an acquire, connecting and opening a session if necessary, until the AcquireLock frame is sent.
+    /// Submits an acquire request and runs until its AcquireLock frame is sent. Connects and opens a session first if
+    /// necessary.
     /// </summary>
     public (AcquireOperation Operation, object Caller, ClientFrame Frame) StartAcquire(
         TimeSpan wait, string name = "orders/42", long sessionId = 7)

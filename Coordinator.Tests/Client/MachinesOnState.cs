@@ -22,7 +22,10 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
 
     public List<(MachineHost Host, ClientFrame Frame)> HeldBack { get; } = [];
 
-    /// <summary>The number of requests that the state rejected because the request table was full.</summary>
+    /// <summary>
+    /// The number of requests that the replicated state rejected because the session's table of request results was
+    /// full.
+    /// </summary>
     public int Refusals { get; private set; }
 
     public MachineHost Add(int openRequestsMax = 1024)
@@ -59,7 +62,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         Run();
     }
 
-    /// <summary>Advances the clocks of all clients, and log time.</summary>
+    /// <summary>Advances the clocks of all clients and the log time of the group.</summary>
     public void Pass(TimeSpan time)
     {
         TimeSpan end = _hosts[0].Now.Monotonic + time;
@@ -100,7 +103,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         else if (frame.Query is { } query)
         {
             QueryAnswer answer = Group.State.Query(query);
-            // The state has a different group number than the machines.
+            // Remove the position, because its group number differs from the one that the clients expect.
             answer.Position = null;
             host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
         }

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Client;
 
 /// <summary>
 /// Tests that the client treats a grant with a <c>MaxHold</c> as lost before the cluster can grant it to another client
-/// (rule 13).
+/// (safety rule 13).
 /// </summary>
 public sealed class MaximumHoldTests
 {
@@ -30,21 +30,21 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_short_hold_is_returned_after_one_round_trip_if_half_of_it_remains()
+    public void A_lock_with_a_short_MaxHold_is_returned_after_one_round_trip_if_half_of_MaxHold_remains()
     {
         var (caller, frame) = Start(Limited with { MaxHold = TimeSpan.FromMilliseconds(200) });
         _host.Pass(TimeSpan.FromMilliseconds(80));
         _host.Answer(frame, Outcome.Granted, 42);
 
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
-        // 200 ms minus 1 % and 20 ms, counted from the send time.
+        // The MaxHold of 200 ms minus the clock drift margin (1 % plus 20 ms), counted from when the request was sent.
         Assert.Equal(TimeSpan.FromMilliseconds(98), holding.Lifetime!.Remaining(_host.Now));
     }
 
     [Theory]
     [InlineData(4000, 3940)]
     [InlineData(2000, 2940)]
-    public void A_grant_after_a_short_wait_is_returned_immediately_and_reading_its_remaining_time_only_extends_it(int measuredMs, int remainingMs)
+    public void After_a_short_wait_the_lock_is_returned_at_once_and_a_later_query_can_only_extend_its_hold_time(int measuredMs, int remainingMs)
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
@@ -72,7 +72,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void After_a_long_wait_the_remaining_time_is_read_after_a_log_marker_and_counts_from_its_send_time()
+    public void After_a_long_wait_the_client_queries_the_remaining_hold_time_before_it_returns_the_lock()
     {
         object caller = GrantLate(out ClientFrame mark);
         Assert.Equal(1, mark.Command.CancelWait.RequestId);
@@ -83,7 +83,8 @@ public sealed class MaximumHoldTests
         AnswerRemaining(TimeSpan.FromSeconds(3));
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
 
-        // 3 s minus 1 % and 20 ms, of which half a second has passed.
+        // The lock is valid for 3 s minus the clock drift margin (1 % plus 20 ms). Half a second of that time has
+        // already passed.
         PassAlive(TimeSpan.FromMilliseconds(2449));
         Assert.Empty(_host.LostHoldings);
         PassAlive(TimeSpan.FromMilliseconds(1));
@@ -101,7 +102,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void Canceling_while_the_remaining_time_is_read_releases_the_lock()
+    public void Canceling_while_the_client_queries_the_remaining_hold_time_releases_the_lock()
     {
         AcquireOperation acquire = new(Limited, Timeout.InfiniteTimeSpan);
         object caller = _host.Submit(acquire);
@@ -116,7 +117,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void Losing_the_session_while_the_remaining_time_is_read_completes_the_acquire_as_lost()
+    public void Losing_the_session_while_the_client_queries_the_remaining_hold_time_returns_the_lock_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
         _host.Answer(mark, Outcome.Granted, 42);
@@ -128,7 +129,7 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_reentry_expires_together_with_the_first_grant()
+    public void A_reentered_lock_expires_together_with_the_first_grant()
     {
         var (_, frame) = Start(Limited with { IsShared = true });
         _host.Answer(frame, Outcome.Granted, 42);

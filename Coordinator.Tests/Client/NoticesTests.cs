@@ -43,7 +43,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_list_older_than_a_grant_does_not_affect_the_grant()
+    public void A_grant_is_not_lost_when_it_is_missing_from_a_server_list_that_is_older_than_the_grant()
     {
         _host.AcquireNow("a", 42);
         Tell(index: 41);
@@ -79,7 +79,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_grant_that_arrives_after_a_newer_list_without_it_is_lost()
+    public void A_late_grant_is_lost_if_a_newer_server_list_of_grants_did_not_contain_it()
     {
         _host.AcquireNow("a", 42);
         object caller = _host.Submit(new AcquireOperation("b", FiveSeconds));
@@ -95,7 +95,7 @@ public sealed class NoticesTests
     [Theory]
     [InlineData(42)]
     [InlineData(50)]
-    public void During_an_upgrade_the_list_can_contain_the_old_or_the_new_token(long token)
+    public void During_a_lock_upgrade_the_server_list_of_grants_may_contain_the_old_or_the_new_token(long token)
     {
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
@@ -115,7 +115,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_read_lock_is_recognized_by_the_token_of_its_canceled_upgrade()
+    public void A_read_lock_stays_held_when_the_server_lists_it_with_the_token_of_its_canceled_upgrade()
     {
         Holding read = ReadNow();
         AcquireOperation upgrade = new(read, FiveSeconds);

@@ -4,7 +4,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests request ids, retries, reconnects and leader hints (rule 14).</summary>
+/// <summary>
+/// Tests request ids, retries, reconnects and leader hints. A request that is sent again must take effect only once
+/// (safety rule 14).
+/// </summary>
 public sealed class RetryTests
 {
     private readonly MachineHost _host = new();
@@ -91,7 +94,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_release_rejected_as_overloaded_suspends_one_wait_to_make_room()
+    public void When_the_server_rejects_a_release_as_overloaded_the_client_suspends_one_lock_wait_to_make_room()
     {
         var (holding, _) = _host.AcquireNow();
         ClientFrame wait = new();
@@ -146,7 +149,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_permanently_rejected_session_fails_the_requests_that_wait_for_it()
+    public void When_session_creation_is_permanently_rejected_the_requests_that_need_the_session_fail()
     {
         object caller = _host.Submit(Put());
         _host.Connect();
@@ -278,7 +281,7 @@ public sealed class RetryTests
         Assert.Contains("StorageUnavailable", timedOut.Message, StringComparison.Ordinal);
         Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Refusal);
 
-        // The rejection is not attributed to a later request.
+        // The error of a later request must not report the rejection of the earlier request.
         caller = _host.Submit(Read("k"));
         _host.Disconnect("gone");
         _host.PassTicking(TimeSpan.FromSeconds(11));
@@ -288,7 +291,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_canceled_read_is_abandoned_at_the_server()
+    public void Canceling_a_read_sends_an_Abandon_frame_to_the_server()
     {
         QueryOperation read = new(new Query { GetConfig = new GetConfig { Key = "k" } });
         object caller = _host.Submit(read);
@@ -408,7 +411,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void The_client_reconnects_if_the_server_never_sends_a_welcome()
+    public void The_client_reconnects_if_the_server_never_sends_a_Welcome_frame()
     {
         _host.Submit(Put());
         _host.Machine.Connected(_host.Link, _host.Now);
@@ -450,7 +453,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_wait_needs_no_response_as_long_as_keep_alives_succeed()
+    public void Waiting_for_a_lock_does_not_close_the_connection_as_long_as_keep_alives_succeed()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         KeepAliveThrough(TimeSpan.FromMinutes(10));
@@ -459,7 +462,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_goodbye_moves_the_client_and_its_pending_requests_to_the_next_server()
+    public void A_Goodbye_frame_moves_the_client_and_its_pending_requests_to_the_next_server()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         var (_, _, frame) = host.StartAcquire(Timeout.InfiniteTimeSpan);
@@ -498,7 +501,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_oversized_request_is_not_resent_after_an_uncorrelated_RequestTooLarge_failure(bool isRepeated)
+    public void An_oversized_request_is_not_resent_after_a_RequestTooLarge_failure_that_names_no_request(bool isRepeated)
     {
         _host.AcquireNow();
         PutConfig large = new() { Key = "k", Value = ByteString.CopyFrom(new byte[Limits.RequestBytesMax]) };
@@ -542,7 +545,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Lock_waits_leave_room_for_other_requests_and_local_waiters_do_not_count_toward_the_limit()
+    public void Requests_that_wait_for_locks_do_not_exhaust_the_open_request_limit_of_the_client()
     {
         MachineHost host = new(openRequestsMax: 2);
         var (holding, _) = host.AcquireNow("jammed");
@@ -556,7 +559,7 @@ public sealed class RetryTests
         host.Answer(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
         Assert.IsType<Completion.Answered>(host.Completed[put]);
 
-        // A caller that reaches the head of the local queue is not rejected because of the limit.
+        // The open request limit does not reject a caller that reaches the head of the client's local queue.
         host.Submit(new ReleaseOperation(holding));
         host.Answer(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
@@ -564,7 +567,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_contended_semaphore_leaves_room_for_other_acquires_and_a_try_still_goes_to_the_cluster()
+    public void Many_waiters_for_one_semaphore_do_not_block_other_acquire_requests_of_the_same_client()
     {
         MachineHost host = new(openRequestsMax: 4);
         host.AcquireNow();
@@ -593,7 +596,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Shutdown_leaves_locks_that_are_still_in_use_to_expire_and_releases_the_rest()
+    public void Shutdown_releases_all_locks_except_those_that_are_marked_to_expire_with_the_session()
     {
         var (led, _) = _host.AcquireNow("led");
         led.IsLeftToExpire = true;
@@ -609,7 +612,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Shutdown_notifies_holders_first_then_ends_the_session_and_stops_after_the_response()
+    public void Shutdown_notifies_lock_holders_before_it_ends_the_session_and_then_waits_for_the_response()
     {
         _host.AcquireNow();
         object open = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
@@ -625,13 +628,13 @@ public sealed class RetryTests
     }
 
     /// <summary>
-    /// If the client only ended the session, the lock would stay blocked for its minimum hold time although the job
-    /// never ran.
+    /// The lock may already have been granted. If the client only ended the session, the lock would stay blocked for
+    /// its minimum hold time, although the caller never used it.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Shutdown_cancels_a_pending_AtLeast_acquire_before_it_ends_the_session(bool isCancelled)
+    public void Shutdown_cancels_a_pending_request_with_a_minimum_hold_time_before_it_ends_the_session(bool isCancelled)
     {
         _host.AcquireNow();
         AcquireOperation job = AtLeast("job");
@@ -657,7 +660,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void An_undelivered_grant_of_a_lost_session_is_canceled_before_the_lock_is_requested_again()
+    public void After_a_session_loss_a_pending_request_with_a_minimum_hold_time_is_canceled_before_it_is_retried()
     {
         _host.AcquireNow();
         object caller = _host.Submit(AtLeast("job"));
@@ -689,7 +692,9 @@ public sealed class RetryTests
         Assert.True(_host.IsStopped);
     }
 
-    /// <summary>Every unnecessary tick request would make the client loop spin.</summary>
+    /// <summary>
+    /// If the state machine requested timer ticks without a delay, the client loop would busy-wait during shutdown.
+    /// </summary>
     [Fact]
     public void Shutdown_without_a_quorum_waits_between_retries()
     {

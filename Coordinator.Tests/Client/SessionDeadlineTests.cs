@@ -3,14 +3,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests rule 13 and the session lifecycle.</summary>
+/// <summary>
+/// Tests the session lifecycle. The client must treat a session as lost before the cluster lets it expire (safety rule
+/// 13).
+/// </summary>
 public sealed class SessionDeadlineTests
 {
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_session_lives_for_its_TTL_minus_the_margin_from_when_the_create_was_sent()
+    public void A_session_is_valid_for_its_TTL_minus_the_drift_margin_counted_from_when_it_was_requested()
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
         _host.Answer(frame, Outcome.Granted, 42);
@@ -22,7 +25,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_deadline_of_a_retried_create_counts_from_the_first_attempt()
+    public void The_session_deadline_counts_from_the_first_attempt_when_session_creation_is_retried()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
@@ -42,7 +45,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_create_that_has_not_succeeded_after_half_the_TTL_is_restarted_with_a_new_nonce()
+    public void Session_creation_is_restarted_with_a_new_nonce_if_it_has_not_succeeded_after_half_the_TTL()
     {
         _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
@@ -72,7 +75,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_new_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
+    public void The_new_session_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -90,7 +93,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_deadline()
+    public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -107,7 +110,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_keep_alive_response_from_a_previous_connection_does_not_extend_the_deadline()
+    public void A_keep_alive_response_from_a_previous_connection_does_not_extend_the_session_deadline()
     {
         _host.AcquireNow();
         TimeSpan created = _host.Now.Monotonic;
@@ -161,7 +164,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_backward_wall_clock_jump_does_not_extend_the_deadline()
+    public void A_backward_wall_clock_jump_does_not_extend_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, TimeSpan.FromHours(-1));
@@ -192,7 +195,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_machine_requests_a_tick_to_check_the_wall_clock_well_before_the_deadline()
+    public void The_client_checks_the_wall_clock_at_least_every_500_ms_while_it_has_a_session()
     {
         _host.AcquireNow();
         Assert.True(_host.Machine.NextTick() - _host.Now.Monotonic <= TimeSpan.FromMilliseconds(500));
@@ -214,7 +217,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_lost_session_is_replaced_at_the_next_acquire_and_never_revived()
+    public void A_lost_session_is_never_revived_and_the_next_acquire_request_opens_a_new_session()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });

@@ -5,7 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests readers of one client that share their session's lock. The sharing must not harm the readers or other clients.
+/// Tests callers of one client that hold the same read lock through their shared session. Each reader must keep its own
+/// maximum hold time, and the readers must not starve writers of other clients.
 /// </summary>
 public sealed class SharedReadersTests
 {
@@ -17,7 +18,7 @@ public sealed class SharedReadersTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.HoldTimesApart)]
-    public void A_reader_that_overtakes_the_release_of_another_reader_is_lost_before_a_writer_is_granted(int level)
+    public void A_reader_that_inherits_an_expiring_read_lock_learns_of_the_loss_before_a_writer_gets_the_lock(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
@@ -75,14 +76,14 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_reader_whose_response_arrives_after_its_MaxHold_and_the_last_release_is_lost()
+    public void A_read_lock_is_reported_lost_if_its_grant_arrives_after_its_MaxHold_and_all_other_readers_have_left()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
         Holding first = Take(cluster, client, Read);
         cluster.IsHeldBack = frame => frame.Command?.AcquireLock is not null;
         object brief = cluster.Submit(client, new AcquireOperation(BriefRead, Timeout.InfiniteTimeSpan));
-        // The cluster applies the reentry, but the response is lost.
+        // The cluster grants the read lock to the second reader, but the client does not receive the response.
         cluster.Group.Apply(Assert.Single(cluster.HeldBack).Frame.Command);
         cluster.Pass(Short * 2);
         cluster.Submit(client, new ReleaseOperation(first));
@@ -132,7 +133,8 @@ public sealed class SharedReadersTests
         object waiting = cluster.Submit(client, new AcquireOperation(Read, Timeout.InfiniteTimeSpan));
         object tried = cluster.Submit(client, new AcquireOperation(Read, TimeSpan.Zero));
         Assert.IsType<Completion.NotAcquired>(client.Completed[tried]);
-        // A reentrant reader does not yield, because all other callers may be waiting for it.
+        // A reentrant reader does not wait behind the writer, because the writer may be waiting for the read lock that
+        // this reader already holds.
         Take(cluster, client, Read with { IsReentrant = true });
         cluster.Pass(TimeSpan.FromSeconds(5));
         Assert.False(client.Completed.ContainsKey(waiting));
@@ -146,7 +148,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_late_response_to_an_earlier_cancel_does_not_admit_a_reader_to_a_local_write_lock()
+    public void A_late_response_to_an_earlier_cancel_request_does_not_let_a_reader_in_while_a_write_lock_is_held()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();

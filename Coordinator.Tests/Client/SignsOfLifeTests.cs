@@ -8,7 +8,7 @@ public sealed class SignsOfLifeTests
     private readonly SignsOfLife _life = new(Interval, Interval, TimeSpan.Zero);
 
     [Fact]
-    public void A_server_that_owes_a_response_is_declared_dead_after_just_over_a_second_of_silence()
+    public void With_a_response_pending_the_server_is_declared_dead_after_just_over_a_second_of_silence()
     {
         _life.Sent(Ms(1000));
         Assert.Equal((LifeSign.None, Ms(250)), _life.Look(Ms(1000)));
@@ -48,7 +48,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void A_server_that_owes_no_response_gets_the_full_interval_and_timeout()
+    public void With_no_response_pending_the_server_is_pinged_after_the_full_interval_and_gets_the_full_timeout()
     {
         Assert.Equal((LifeSign.None, Interval), _life.Look(Ms(0)));
         Assert.Equal((LifeSign.Ask, Interval), _life.Look(Ms(5000)));

@@ -54,7 +54,7 @@ public sealed class SingleSessionTests
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
     [InlineData(Outcome.None)]
-    public void After_a_reconnect_a_cancel_determines_the_outcome_of_a_detached_wait(Outcome outcome)
+    public void After_a_reconnect_the_client_sends_a_cancel_request_to_learn_the_outcome_of_a_very_old_lock_wait(Outcome outcome)
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Disconnect();
@@ -79,7 +79,7 @@ public sealed class SingleSessionTests
     }
 
     [Fact]
-    public void Canceling_a_detached_wait_withdraws_it_at_the_server()
+    public void Canceling_a_very_old_lock_wait_also_cancels_it_on_the_server()
     {
         AcquireOperation operation = new("a", Timeout.InfiniteTimeSpan);
         (object waiting, _) = WaitBehindMany(operation);
@@ -95,7 +95,7 @@ public sealed class SingleSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_session_with_a_long_waiting_campaign_stays_usable(bool isCutOff)
+    public async Task A_session_stays_usable_while_it_waits_a_long_time_to_win_an_election(bool isCutOff)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -129,7 +129,10 @@ public sealed class SingleSessionTests
         return Assert.IsType<Completion.Opened>(_host.Completed[caller]).Session;
     }
 
-    /// <summary>Starts a wait and then makes more requests than the cluster stores results for.</summary>
+    /// <summary>
+    /// Starts waiting for a lock, and then sends more requests than the number of results that the cluster stores per
+    /// session.
+    /// </summary>
     private (object Caller, ClientFrame Frame) WaitBehindMany(AcquireOperation? operation = null)
     {
         Open();

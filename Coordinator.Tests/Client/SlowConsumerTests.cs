@@ -29,7 +29,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void Too_many_buffered_bytes_suspend_the_watch_and_a_partial_revision_is_later_delivered_whole()
+    public void Too_many_buffered_bytes_suspend_the_watch_and_a_partly_received_revision_is_delivered_whole_later()
     {
         StreamHost watch = new(from: 1);
         const int Megabyte = 1024 * 1024;
@@ -66,7 +66,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void A_watch_whose_position_was_compacted_while_it_was_suspended_ends_with_Compacted()
+    public void A_suspended_watch_ends_with_Compacted_if_its_next_revision_was_compacted_in_the_meantime()
     {
         StreamHost watch = PutOff();
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));

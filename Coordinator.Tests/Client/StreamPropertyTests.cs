@@ -8,10 +8,11 @@ public sealed class StreamPropertyTests
     private const int Revisions = 200;
 
     /// <summary>
-    /// Covers arbitrary page splits, connection losses at any point, rejections and consumers of any speed.
+    /// Splits the watch events into batches at random points, breaks connections, rejects requests and varies the speed
+    /// of the consumer.
     /// </summary>
     [Fact]
-    public void Every_revision_is_delivered_whole_once_and_in_order_regardless_of_paging_and_faults()
+    public void A_watch_delivers_every_revision_whole_once_and_in_order_regardless_of_batching_and_failures()
     {
         int putOff = 0;
         TestSeeds.Run(1, 100, seed => putOff += Run(new Random(seed), seed));
@@ -46,7 +47,7 @@ public sealed class StreamPropertyTests
             {
                 (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
                 at = Position(log, watch.Reconnect());
-                // Deliver a page that was in flight on the old connection.
+                // Deliver a batch of watch events that was still in flight on the old connection.
                 watch.Receive(link, id, StreamHost.Page(Revisions + 1, StreamHost.Put(Revisions)));
             }
             else if (random.Next(40) == 0)
@@ -76,15 +77,15 @@ public sealed class StreamPropertyTests
         }
     }
 
-    /// <summary>Sends a page of random length.</summary>
-    /// <returns>The position in the log at which the next page starts.</returns>
+    /// <summary>Sends a batch of watch events of random length.</summary>
+    /// <returns>The index in <paramref name="log"/> at which the next batch starts.</returns>
     private static int SendPage(Random random, StreamHost watch, ConfigEvent[] log, int at)
     {
         int end = Math.Min(log.Length, at + random.Next(6));
         bool continues = end > at && end < log.Length
             && log[end].Entry.ModifyRevision == log[end - 1].Entry.ModifyRevision;
         long last = end == 0 ? 0 : log[end - 1].Entry.ModifyRevision;
-        // An empty page within a revision adds no information, so skip it.
+        // Do not send an empty batch of events, because it adds no information.
         if (end == at)
             return at;
         // A server can repeat whole revisions that it has already sent.

@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests where a watch resumes and what its consumer receives.</summary>
+/// <summary>
+/// Tests from which revision a watch resumes after a failure, and which updates its consumer receives.
+/// </summary>
 public sealed class StreamTests
 {
     [Fact]
@@ -22,7 +24,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void After_a_reconnect_a_watch_resumes_from_its_position_and_sends_the_seen_index()
+    public void After_a_reconnect_a_watch_resumes_from_its_next_revision_and_sends_the_highest_log_index_it_has_seen()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
@@ -38,7 +40,7 @@ public sealed class StreamTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_seen_index(bool isPaused)
+    public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_highest_log_index_seen(bool isPaused)
     {
         StreamHost watch = new();
         watch.Host.Disconnect();
@@ -65,7 +67,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_from_now_resumes_from_the_start_revision_that_the_cluster_assigned()
+    public void A_watch_without_a_start_revision_resumes_from_the_revision_that_the_cluster_assigned()
     {
         StreamHost watch = new(from: 0);
         Assert.Equal(0, watch.AskedFrom);
@@ -91,7 +93,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_progress_mark_on_a_page_that_ends_mid_revision_does_not_skip_the_rest_of_the_revision()
+    public void A_watch_does_not_skip_the_rest_of_a_revision_when_a_batch_of_events_ends_in_the_middle_of_it()
     {
         StreamHost watch = new();
         watch.Receive(Half(7, StreamHost.Put(6)));
@@ -111,7 +113,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void Pages_from_a_previous_connection_or_request_are_ignored()
+    public void Watch_events_from_a_previous_connection_or_request_are_ignored()
     {
         StreamHost watch = new();
         (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
@@ -125,7 +127,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_goodbye_moves_the_watch_to_the_next_server()
+    public void A_Goodbye_frame_moves_the_watch_to_the_next_server()
     {
         StreamHost watch = new(endpoints: ["http://one", "http://two"]);
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
@@ -240,7 +242,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_canceled_watch_is_abandoned_at_the_server_and_its_pages_are_ignored()
+    public void A_canceled_watch_is_stopped_on_the_server_and_its_later_events_are_ignored()
     {
         StreamHost watch = new();
 
@@ -307,7 +309,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_session_watch_restarts_on_each_connection_and_ignores_older_notices()
+    public void A_session_watch_restarts_on_each_connection_and_ignores_notifications_older_than_the_last_one()
     {
         MachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));

@@ -94,8 +94,8 @@ internal static class UserProgram
     }
 
     /// <summary>
-    /// Holds the lock "a" and blocks on its <c>LostToken</c>, as a database call would, and then reports whether the
-    /// token was canceled.
+    /// Acquires the lock "a" and blocks until its <c>LostToken</c> is canceled or a timeout elapses, as a long database
+    /// call would. Then reports whether the token was canceled.
     /// </summary>
     private static void WaitUnderTheLock(string address)
     {

@@ -66,7 +66,7 @@ public sealed class WatchClientTests
     }
 
     [Fact]
-    public async Task A_consumer_that_stops_enumerating_or_cancels_abandons_its_watch()
+    public async Task The_watch_is_stopped_on_the_server_when_its_consumer_stops_enumerating_or_cancels()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);

@@ -4,14 +4,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that a client remembers the highest log index that it has seen and never returns older state (rule 23).
+/// Tests that a client remembers the highest log index that it has seen and never returns older state (safety rule 23).
 /// </summary>
 public sealed class WitnessTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void Every_read_carries_the_highest_index_of_any_response()
+    public void Every_read_request_carries_the_highest_log_index_that_the_client_has_seen()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, answeredAt: 70);
@@ -20,7 +20,7 @@ public sealed class WitnessTests
     }
 
     [Fact]
-    public void A_response_older_than_the_seen_index_fails_with_RolledBack()
+    public void A_read_fails_with_RolledBack_if_its_response_is_older_than_a_log_index_that_the_client_has_seen()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, answeredAt: 70);

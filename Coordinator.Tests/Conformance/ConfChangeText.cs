@@ -3,7 +3,7 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Parses and formats membership changes in the notation of the case files, such as <c>v1 l2 r3 u4</c>.
+/// Parses and formats membership changes in the notation of etcd's test data files, such as <c>v1 l2 r3 u4</c>.
 /// </summary>
 internal static class ConfChangeText
 {

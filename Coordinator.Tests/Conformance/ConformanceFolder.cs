@@ -17,7 +17,7 @@ internal static class ConformanceFolder
 
     public static string Of(string part) => System.IO.Path.Combine(Path, part);
 
-    /// <summary>Returns the names of all files in one part of the data, in ordinal order.</summary>
+    /// <summary>Returns the names of all files in one subfolder of the conformance data, in ordinal order.</summary>
     public static TheoryData<string> FilesOf(string part)
     {
         TheoryData<string> files = [];

@@ -1,7 +1,8 @@
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// A theory over one part of the conformance data. It is skipped with a reason if that part is missing.
+/// An xUnit theory that uses one subfolder of the conformance data. The test is skipped with a reason if that subfolder
+/// is missing.
 /// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class ConformanceTheoryAttribute : TheoryAttribute
@@ -10,7 +11,8 @@ public sealed class ConformanceTheoryAttribute : TheoryAttribute
 }
 
 /// <summary>
-/// A fact over one part of the conformance data. It is skipped with a reason if that part is missing.
+/// An xUnit fact that uses one subfolder of the conformance data. The test is skipped with a reason if that subfolder
+/// is missing.
 /// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class ConformanceFactAttribute : FactAttribute

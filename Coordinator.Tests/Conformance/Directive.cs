@@ -1,6 +1,6 @@
 namespace Coordinator.Tests.Conformance;
 
-/// <summary>One command of a case file, with its arguments, input and expected output.</summary>
+/// <summary>One command of an etcd test data file, with its arguments, input and expected output.</summary>
 internal sealed record Directive(
     int Line,
     string Command,
@@ -8,7 +8,7 @@ internal sealed record Directive(
     string Input,
     string Expected)
 {
-    /// <summary>Parses the arguments that have no value as numbers.</summary>
+    /// <summary>Returns the positional arguments (those without <c>=value</c>), parsed as numbers.</summary>
     public IEnumerable<long> Numbers() =>
         Arguments.Where(a => a.Values is null).Select(a => long.Parse(a.Key, null));
 

@@ -3,8 +3,9 @@ using System.Text;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Reads case files. Each case has a directive line, optional input, a <c>----</c> line and the expected output up to a
-/// blank line. Output that contains blank lines is enclosed in double <c>----</c> lines. <c>#</c> starts a comment.
+/// Reads etcd test data files. Each case has a command line, optional input, a <c>----</c> line and the expected output
+/// up to a blank line. Output that contains blank lines is enclosed in double <c>----</c> lines. <c>#</c> starts a
+/// comment.
 /// </summary>
 internal sealed class DirectiveFile
 {

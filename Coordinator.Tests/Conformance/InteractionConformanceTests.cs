@@ -3,7 +3,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Runs the etcd protocol transcripts. Every line except log lines describes behavior and must match.
+/// Runs the Raft protocol transcripts of etcd against this Raft implementation. The output must match every line of a
+/// transcript except its log lines.
 /// </summary>
 public sealed class InteractionConformanceTests(ITestOutputHelper output)
 {

@@ -6,7 +6,8 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Runs the etcd membership change cases, and compares the resulting configuration and progress, or the rejection.
+/// Runs etcd's membership change cases. Each case checks either the resulting configuration and peer progress, or the
+/// reason why the change is rejected.
 /// </summary>
 public sealed class MembershipConformanceTests
 {

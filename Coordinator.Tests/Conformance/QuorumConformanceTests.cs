@@ -20,7 +20,8 @@ public sealed class QuorumConformanceTests
         List<string> wrong = [];
         foreach (Directive directive in DirectiveFile.Read(Path.Combine(ConformanceFolder.Of(Part), file)))
         {
-            // The diagram of an empty quorum does not end with a line break.
+            // The decision is the last line of the expected output. For an empty quorum, it follows "<empty majority
+            // quorum>" on the same line.
             string expected = directive.Expected.TrimEnd().Split('\n', '>')[^1].Trim();
             string actual = string.Join(", ", Decide(directive).Distinct());
             if (actual != expected)
@@ -32,7 +33,9 @@ public sealed class QuorumConformanceTests
         Assert.Empty(wrong);
     }
 
-    /// <summary>Computes the decision in several equivalent ways. All results must agree.</summary>
+    /// <summary>
+    /// Computes the commit index or vote result of a case in several equivalent ways. All results must agree.
+    /// </summary>
     private static IEnumerable<string> Decide(Directive directive)
     {
         PeerId[] incoming = Ids(directive.Find("cfg"));
@@ -112,7 +115,10 @@ public sealed class QuorumConformanceTests
         ? []
         : [.. argument.Values!.Select(v => new PeerId(long.Parse(v, null)))];
 
-    /// <summary>Assigns the values to the peer ids in order of first mention. An underscore means no value.</summary>
+    /// <summary>
+    /// Assigns the values to the peer ids in the order in which the ids first appear. An underscore means that the peer
+    /// has no value.
+    /// </summary>
     private static Dictionary<PeerId, string> Given(Argument? values, PeerId[] mentioned)
     {
         PeerId[] ids = [.. mentioned.Distinct()];

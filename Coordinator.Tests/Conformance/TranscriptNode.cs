@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// One node of a transcript. It has a Raft peer, its storage, its pending storage work and a state machine that
-/// concatenates payloads and keeps all of its past states.
+/// One node of a transcript cluster. It has a Raft peer, storage and queues of pending storage work. Its state machine
+/// concatenates the entry payloads and keeps every past state.
 /// </summary>
 internal sealed class TranscriptNode : IRaftStorage
 {

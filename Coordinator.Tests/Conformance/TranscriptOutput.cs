@@ -3,7 +3,8 @@ using System.Text;
 namespace Coordinator.Tests.Conformance;
 
 /// <summary>
-/// Collects the output of a transcript command. It collects nothing while muted and never contains log lines.
+/// Collects the output of a transcript command, without log lines. Output is discarded while <see cref="Muted"/> is
+/// set.
 /// </summary>
 internal sealed class TranscriptOutput
 {
@@ -41,7 +42,9 @@ internal sealed class TranscriptOutput
         return text;
     }
 
-    /// <summary>Strips log lines, and the "ok" that stands for no output, so that only behavior remains.</summary>
+    /// <summary>
+    /// Removes the lines that are not compared: log lines, blank lines and the "ok" that stands for empty output.
+    /// </summary>
     public static string Behaviour(string output)
     {
         IEnumerable<string> lines = output.ReplaceLineEndings("\n").Split('\n').Select(line => line.TrimEnd())

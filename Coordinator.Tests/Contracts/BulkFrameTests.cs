@@ -4,7 +4,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Contracts;
 
-/// <summary>Tests bulk frames, such as watch pages, which must not delay other frames.</summary>
+/// <summary>
+/// Tests bulk frames, which carry low-priority data such as batches of watch events. They must not delay other frames.
+/// </summary>
 public sealed class BulkFrameTests
 {
     private readonly byte[] _message = new byte[Limits.MessageBytesMax];
@@ -47,7 +49,7 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void A_pre_encoded_page_decodes_normally_and_consecutive_equal_pages_are_parsed_once()
+    public void A_pre_encoded_batch_of_watch_events_decodes_normally_and_consecutive_equal_batches_are_parsed_once()
     {
         WatchPage one = Page(0, 100).WatchPage, other = Page(0, 101).WatchPage;
         (long Id, WatchPage Page)[] sent = [(1, one), (300, one), (long.MaxValue, one), (4, other), (5, one), (0, one), (-1, one), (8, new()), (9, new())];
@@ -94,7 +96,7 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void A_bulk_frame_gets_the_next_free_slot_among_the_interleaved_large_frames()
+    public void A_large_bulk_frame_does_not_wait_for_all_other_large_frames_that_were_queued_before_it()
     {
         for (int i = 1; i <= 10; i++)
             _outgoing.Add(Answer(i, Limits.ValueBytesMax));

@@ -22,7 +22,7 @@ public sealed class CommandRulesTests
     [InlineData(0, ErrorCode.Ok)]
     [InlineData(86_400_000_000, ErrorCode.Ok)]
     [InlineData(86_400_000_001, ErrorCode.InvalidWait)]
-    public void A_wait_must_be_zero_at_most_a_day_or_infinite(long wait, ErrorCode expected) =>
+    public void A_wait_time_must_be_infinite_or_between_zero_and_one_day(long wait, ErrorCode expected) =>
         Expect(expected, Acquire(new AcquireLock { Name = "x", WaitUs = wait }));
 
     [Theory]
@@ -55,7 +55,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void Labels_metadata_content_types_and_callers_are_rejected_if_too_long_or_with_control_characters()
+    public void Text_fields_are_rejected_if_they_are_too_long_or_contain_control_characters()
     {
         foreach (string text in (string[])[new string('x', Limits.LabelBytesMax + 1), "a\0b"])
         {
@@ -95,7 +95,7 @@ public sealed class CommandRulesTests
     }
 
     [Fact]
-    public void A_cancel_must_identify_another_request()
+    public void A_cancel_request_must_identify_a_request_other_than_itself()
     {
         Expect(ErrorCode.InvalidRequest, Cancel(new CancelWait()));
         Expect(ErrorCode.InvalidRequest, Cancel(new CancelWait { RequestId = 0 }));

@@ -50,7 +50,8 @@ public sealed class FieldLimitTests
             change(changed);
             Expect(ErrorCode.InvalidRequest, Acquire(changed));
         }
-        // The marker value makes a version that does not support minimum hold times reject the request.
+        // A request with a minimum hold time carries a marker in its Value field. A server version that does not know
+        // AtLeastUs sees only that marker and must reject the request.
         AcquireLock unknown = AtLeast(1);
         unknown.AtLeastUs = 0;
         Expect(ErrorCode.InvalidRequest, Acquire(unknown));

@@ -58,7 +58,8 @@ public sealed class FramingTests
     }
 
     /// <summary>
-    /// The frame has a session watch field, nested in a watch field, whose length exceeds any possible frame.
+    /// The frame contains a watch field with a nested session watch field. The declared length of the nested field
+    /// exceeds the size of any possible frame.
     /// </summary>
     [Theory]
     [InlineData(new byte[] { 0xff, 0xff, 0xff, 0xff, 0x07 })]
@@ -210,7 +211,7 @@ public sealed class FramingTests
     }
 
     [Fact]
-    public void A_completed_frame_frees_its_reassembly_budget()
+    public void A_completed_frame_no_longer_counts_toward_the_reassembly_size_limit()
     {
         Reassembler reassembler = new(new ReassemblyLimits(10, 10));
         for (int round = 0; round < 3; round++)

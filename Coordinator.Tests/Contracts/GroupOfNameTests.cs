@@ -5,8 +5,8 @@ namespace Coordinator.Tests.Contracts;
 public sealed class GroupOfNameTests
 {
     /// <summary>
-    /// The expected values were computed independently of the code. A different result would route a stored name to a
-    /// group that does not have it.
+    /// The expected values were computed independently of the code. If the mapping changed, requests for existing locks
+    /// and keys would go to a group that does not store them.
     /// </summary>
     [Theory]
     [InlineData("a", 315)]
@@ -15,10 +15,10 @@ public sealed class GroupOfNameTests
     [InlineData("orders/eu/1", 617)]
     [InlineData("billing/x", 627)]
     [InlineData("日本/大阪", 659)]
-    public void The_group_of_a_name_never_changes(string name, int group) => Assert.Equal(group, GroupOfName.Of(name, 1000));
+    public void The_mapping_from_resource_names_to_groups_never_changes(string name, int group) => Assert.Equal(group, GroupOfName.Of(name, 1000));
 
     [Fact]
-    public void Names_are_spread_evenly()
+    public void Resource_names_are_spread_evenly_across_groups()
     {
         int[] counts = new int[16];
         for (int i = 0; i < 16_000; i++)

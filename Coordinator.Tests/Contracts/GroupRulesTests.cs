@@ -8,7 +8,7 @@ public sealed class GroupRulesTests
     private static readonly string[] In = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
 
     [Fact]
-    public void A_request_without_a_group_is_routed_by_its_name()
+    public void A_request_without_a_group_number_is_routed_by_its_resource_name()
     {
         for (int group = 0; group < Groups; group++)
             Assert.Equal(new GroupRoute(group, null), GroupRules.Route(Put($"{In[group]}/key"), null, Groups));
@@ -62,7 +62,7 @@ public sealed class GroupRulesTests
         ];
         foreach (Command command in commands)
             AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(command, 0, Groups));
-        // The remaining commands have no name, or apply to a part of the prefix's names in every group.
+        // Verify that the list above is complete. The other command types are not routed by a resource name.
         Assert.Equal(
             commands.Select(command => command.OperationCase).Order()
                 .Concat([
@@ -89,7 +89,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_prefix_without_a_complete_namespace_requires_an_explicit_group()
+    public void A_prefix_without_a_complete_namespace_requires_an_explicit_group_number()
     {
         var list = new Query { ListConfig = new ListConfig { Prefix = "ns" } };
         AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(list, null, Groups));
@@ -117,7 +117,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_request_without_a_name_requires_a_valid_explicit_group()
+    public void A_request_without_a_resource_name_requires_a_valid_group_number()
     {
         var list = new Query { ListSessions = new ListSessions() };
         AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(list, null, Groups));

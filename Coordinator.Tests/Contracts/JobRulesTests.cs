@@ -8,7 +8,7 @@ public sealed class JobRulesTests
     private static readonly long DayUs = (long)Limits.HoldMax.TotalMicroseconds;
 
     [Fact]
-    public void A_run_must_be_a_zero_wait_acquire_of_a_single_exclusive_lock()
+    public void A_request_that_starts_a_job_run_must_acquire_a_single_exclusive_lock_without_waiting()
     {
         Expect(ErrorCode.Ok, Claim(_ => { }));
         Expect(ErrorCode.Ok, Claim(claim => (claim.MaxHoldUs, claim.LockDelayUs, claim.Concurrent, claim.Label) = (1, 1, true, "host")));
@@ -20,7 +20,8 @@ public sealed class JobRulesTests
             claim => claim.Value = "", claim => claim.Value = "other", claim => claim.Value = CommandRules.HeldAtLeastValue,
             claim => claim.Run.ScheduleVersion = 0, claim => claim.Run.DueUnixMs = 0, claim => claim.Run.DueUnixMs = AccessRules.UnixMsMax + 1,
             claim => claim.Run.NextDueUnixMs = -1,
-            // The marker value makes a version that does not support runs reject the request.
+            // A request that starts a job run carries a marker in its Value field. A server version that does not know
+            // the Run field sees only that marker and must reject the request.
             claim => claim.Run = null,
         ])
         {
@@ -29,7 +30,7 @@ public sealed class JobRulesTests
     }
 
     [Fact]
-    public void A_run_result_requires_a_lock_and_only_failed_or_stopped_runs_can_be_retried()
+    public void A_job_run_result_is_validated_and_only_failed_or_stopped_runs_can_request_a_retry()
     {
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Failed, Message = new string('m', 256), RetryAfterUs = DayUs }));
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Stopped, RetryAfterUs = 0 }));

@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Contracts;
 
 /// <summary>
-/// Tests the keys of settings rollouts. A rollout key is in the same group as its settings and contains their prefix.
+/// Tests the keys that store a settings rollout. Such a key belongs to the same group as the settings, and its name
+/// contains the key prefix of the settings.
 /// </summary>
 public sealed class ReleaseNamesTests
 {

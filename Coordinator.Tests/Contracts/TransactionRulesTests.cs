@@ -69,7 +69,7 @@ public sealed class TransactionRulesTests
     }
 
     [Fact]
-    public void Binding_a_key_requires_a_session()
+    public void Binding_a_key_to_a_session_requires_a_session_id()
     {
         var put = new PutConfig { Key = "k", BindSession = true };
         var transaction = new Transaction { Then = { new ConfigOperation { Put = put } } };

@@ -32,7 +32,7 @@ public sealed class WatchRulesTests
     }
 
     [Fact]
-    public void Negative_positions_are_rejected()
+    public void A_watch_with_a_negative_revision_index_or_token_is_rejected()
     {
         Expect(ErrorCode.InvalidRequest, new Watch { SeenIndex = -1, Config = new WatchConfig { Key = "k" } });
         Expect(ErrorCode.InvalidRequest, new Watch { Config = new WatchConfig { Key = "k", FromRevision = -1 } });

@@ -46,7 +46,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     /// <summary>
-    /// A property name that contains "/" cannot be a key segment, so objects with such names are stored as one value.
+    /// A JSON property name that contains "/" cannot be a key segment. An object with such a property is therefore
+    /// stored as a single value instead of one key per property.
     /// </summary>
     [Fact]
     public async Task Later_files_override_earlier_files_even_if_one_stores_a_section_whole_and_another_in_parts()
@@ -272,14 +273,14 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         silent.Start();
         ControlProgram asking = new($"http://{silent.LocalEndpoint}");
         int code = -1;
-        // On a busy machine, four seconds is occasionally too short.
+        // Retry, because the four-second timeout is occasionally too short on a busy machine.
         for (int tries = 0; tries < 5 && code != 0; tries++)
             code = await asking.RunHereAsync("access", "me", "--endpoint", group.Address, "--timeout", "4s");
         Assert.Equal(0, code);
     }
 
     [Fact]
-    public async Task A_lease_acquire_without_a_response_exits_with_the_unknown_outcome_code()
+    public async Task Lease_acquire_exits_with_the_unknown_outcome_code_if_the_server_does_not_respond()
     {
         using TcpListener silent = new(IPAddress.Loopback, 0);
         silent.Start();
@@ -324,7 +325,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             Assert.True(await group.Client.Locks.ForceReleaseAsync("times/lock", "it hangs"));
         DateTimeOffset before = DateTimeOffset.Now;
         await using LockHandle held = await group.Client.Locks.AcquireAsync("times/lock", new() { Label = "at night" });
-        // Midnight may have passed between the two readings.
+        // Accept either date, because midnight may have passed while the lock was acquired.
         string[] days = [.. new[] { before, DateTimeOffset.Now }.Select(time => TimeText.Format(time)[..10])];
         ControlResult past = await Program.RunAsync("held", "times/lock", "--since", at);
         Assert.Contains("at night", past.Output, StringComparison.Ordinal);
@@ -378,7 +379,10 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         await writer;
     }
 
-    /// <summary>Runs with and without the helper programs that coordctl uses to launch commands.</summary>
+    /// <summary>
+    /// Runs with and without the helper programs on PATH, such as <c>env</c> and <c>setpriv</c>, that coordctl uses to
+    /// launch commands.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -400,7 +404,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task With_at_least_only_the_first_of_several_machines_runs_the_command()
+    public async Task With_a_minimum_hold_time_only_the_first_of_several_machines_runs_the_command()
     {
         string[] job = ["lock", "jobs/once", "--at-least", "10m", "--", "true"];
         Assert.Equal(0, await Program.ExitCodeAsync(job));
@@ -414,7 +418,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(127, await Program.ExitCodeAsync("lock", "jobs/other", "--at-least", "10m", "--", "./no-such-program"));
         Assert.Equal(0, await Program.ExitCodeAsync("lock", "jobs/other", "--at-least", "10m", "--", "true"));
 
-        // The command ran and itself exited with "not found", so it counts as done.
+        // Here the command ran and returned exit code 127 ("not found") itself, so the minimum hold time applies.
         string[] failed = ["lock", "jobs/failed", "--at-least", "10m", "--", "sh", "-c", "exit 127"];
         Assert.Equal(127, await Program.ExitCodeAsync(failed));
         Assert.Equal(124, await Program.ExitCodeAsync(failed));
@@ -426,7 +430,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task The_same_crontab_line_on_two_machines_runs_once_and_again_only_if_its_machine_dies()
     {
         string report = Path.Combine(_folder, "report"), done = Path.Combine(_folder, "done");
-        // The job does not become due again during the test.
+        // Schedule the job 12 hours from now, so that it does not become due again during the test.
         string schedule = $"0 {(TimeProvider.System.GetLocalNow().Hour + 12) % 24} * * *";
         string[] line = ["job", "run", "reports/nightly", "--schedule", schedule, "--if-lost", "start-again", "--", "sh", "-c",
             $"echo $COORDINATOR_ATTEMPT $COORDINATOR_FENCING_TOKEN >> {report}; until [ -e {done} ]; do sleep 0.1; done; exit 3"];
@@ -478,7 +482,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_lease_outlives_the_process_that_acquired_it()
+    public async Task A_lease_acquired_with_coordctl_stays_held_after_the_process_exits()
     {
         ControlResult taken = await Program.AskAsync("lease", "acquire", "leases/a b", "--ttl", "5m", "--owner", "a test");
 
@@ -492,7 +496,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_policy_is_edited_as_a_file_and_a_stale_file_is_rejected()
+    public async Task The_access_policy_can_be_edited_as_a_file_and_an_outdated_file_is_rejected()
     {
         string policy = FileOf("policy.json", """{ "enabled": false, "roles": [{ "name": "Käufer", "grants": [{ "permissions": ["read"], "prefix": "" }] }], "bindings": [] }""", Encoding.UTF8);
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
@@ -576,7 +580,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task All_prefixes_count_as_granted_on_a_first_release_server_without_access_control()
+    public async Task All_prefixes_count_as_permitted_on_an_old_server_that_has_no_access_control()
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -641,7 +645,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_command_survives_token_revocation_if_the_file_has_a_new_token_and_otherwise_reports_the_reason(bool isReplaced)
+    public async Task A_running_command_survives_the_revocation_of_its_access_token_only_if_the_token_file_was_updated(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";
         await using StateGateway state = new();
@@ -659,7 +663,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(HttpStatusCode.OK, (await AskAsOperatorAsync("DELETE", $"/v1/access/tokens/{id}")).Status);
         if (isReplaced)
         {
-            // The server closes the old connection during this delay. If it is slower, the test only proves less.
+            // Give the server time to close the connection that uses the revoked token. If the server takes longer, the
+            // test still passes but does not cover the reconnect.
             await Task.Delay(TimeSpan.FromSeconds(1));
             await File.WriteAllTextAsync(end, "");
         }
@@ -796,7 +801,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserExecute);
     }
 
-    /// <summary>Sets each key to "then" and afterward to "now".</summary>
+    /// <summary>Sets each key to the value "then", and later to the value "now".</summary>
     /// <returns>The revision at which every key had the value "then".</returns>
     private async Task<string> ChangeAsync(string last, string[] keys)
     {

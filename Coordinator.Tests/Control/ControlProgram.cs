@@ -35,8 +35,8 @@ internal sealed class ControlProgram(string address)
     }
 
     /// <summary>
-    /// Runs the command in its own process and returns the exit code. Use it for commands that start a program. In the
-    /// test process, coordctl would mistake the processes of other tests for that program's children.
+    /// Runs coordctl in its own process and returns the exit code. Use this method for commands that start a program.
+    /// Inside the test process, coordctl would mistake the processes of other tests for children of that program.
     /// </summary>
     public async Task<int> ExitCodeAsync(params string[] words) => (await RunAsync(words)).Code;
 

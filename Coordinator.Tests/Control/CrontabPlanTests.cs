@@ -5,7 +5,7 @@ using Coordinator.Tests.State;
 namespace Coordinator.Tests.Control;
 
 /// <summary>
-/// Tests the decisions of crontab commands, each of which is based on the group's state at that moment.
+/// Tests how <c>coordctl job run</c> decides, from the current state of a job, whether to start a run, wait or exit.
 /// </summary>
 public sealed class CrontabPlanTests
 {
@@ -13,8 +13,8 @@ public sealed class CrontabPlanTests
     private const long Minute = 60 * Second;
 
     /// <summary>
-    /// Three machines, whose clocks differ by up to two minutes, call every five minutes. Runs take up to six minutes,
-    /// and machines sometimes die during a run.
+    /// Three machines, whose clocks differ by up to two minutes, invoke the same job from cron every five minutes. Runs
+    /// take up to six minutes, and machines sometimes fail during a run.
     /// </summary>
     [Fact]
     public void Each_scheduled_time_runs_at_most_once_never_early_and_is_repeated_only_after_a_loss()
@@ -94,7 +94,7 @@ public sealed class CrontabPlanTests
     }
 
     [Fact]
-    public void During_another_run_the_command_waits_only_for_a_requested_run_or_a_time_that_is_not_yet_due()
+    public void While_a_run_is_active_another_machine_waits_only_for_a_manual_run_or_a_run_that_is_not_due_yet()
     {
         JobRunInfo run = new() { DueUnixMs = 5 * Minute, StartedUnixMs = 5 * Minute, StartedAgoUs = 3 * Minute * 1_000 };
         JobInfo job = new() { DueAfterUnixMs = 5 * Minute, Run = run };

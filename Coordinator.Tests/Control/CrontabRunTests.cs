@@ -6,7 +6,10 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Tests one crontab line on several machines with different clocks, on virtual time.</summary>
+/// <summary>
+/// Tests <c>coordctl job run</c> when cron invokes it on several machines whose clocks differ. The tests use virtual
+/// time.
+/// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 public sealed class CrontabRunTests : IAsyncLifetime
 {
@@ -39,7 +42,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         {
             DateTimeOffset due = Midnight + TimeSpan.FromHours(24 * night + 2);
             TimeSpan[] ahead = [.. machines.Select(_ => TimeSpan.FromSeconds(random.Next(-60, 61)))];
-            // The machine whose clock is furthest ahead calls first.
+            // Cron starts the command first on the machine whose clock is furthest ahead.
             int[] order = [.. Enumerable.Range(0, 3).OrderByDescending(i => ahead[i])];
             List<Task<int>> calls = [];
             foreach (int i in order)
@@ -60,7 +63,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task If_the_machine_dies_a_waiting_machine_restarts_the_run_only_if_configured(bool isAgain)
+    public async Task If_a_machine_fails_during_a_run_a_waiting_machine_restarts_the_run_only_if_configured_to(bool isAgain)
     {
         TaskCompletionSource<CrontabResult> never = new();
         Do = (run, _) => run.Attempt == 1 ? never.Task : Task.FromResult(Succeeded);
@@ -136,7 +139,8 @@ public sealed class CrontabRunTests : IAsyncLifetime
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         await (await machine.Locks.AcquireAsync("other")).ReleaseAsync();
-        // A request to the last remaining server neither completes nor fails permanently.
+        // Crash two of the three servers. A request to the remaining server then neither completes nor fails
+        // permanently.
         _cluster.Crash(2);
         _cluster.Crash(3);
         Task<int> call = CallAsync(machine, "@daily");
@@ -149,7 +153,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_machine_with_an_outdated_schedule_is_rejected_and_can_restore_that_schedule()
+    public async Task A_machine_with_an_outdated_schedule_is_rejected_unless_it_passes_the_restore_option()
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *"));
@@ -177,7 +181,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_command_leaves_the_run_to_others()
+    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_program_leaves_the_run_to_another_machine()
     {
         CoordinatorClient machine = _cluster.CreateClient("one"), old = _cluster.CreateClient("old");
         LockHandle held = await old.Locks.AcquireAsync(Job);

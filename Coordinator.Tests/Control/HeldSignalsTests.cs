@@ -12,7 +12,10 @@ namespace Coordinator.Tests.Control;
 /// <summary>Tests that coordctl holds the lock until every process that it signaled to stop has exited.</summary>
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    /// <summary>The platforms to test: Linux, and the macOS code path as far as it can run on Linux.</summary>
+    /// <summary>
+    /// Whether to simulate macOS. The tests run on Linux, once with the Linux code path and once with the parts of the
+    /// macOS code path that work there.
+    /// </summary>
     public static TheoryData<bool> Systems { get; } = [false, true];
 
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -20,8 +23,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     /// <summary>
-    /// Creates the coordctl runner. On macOS, coordctl identifies a command's processes by their process group, so it
-    /// must not share a group with the tests.
+    /// Creates the coordctl runner. On macOS, coordctl identifies the processes of a command by their process group, so
+    /// coordctl must run in a different process group than the tests.
     /// </summary>
     private ControlProgram Program(bool isMac)
     {
@@ -39,7 +42,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// </summary>
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task The_lock_is_held_until_a_slow_child_exits_even_after_the_command_ends_and_signals_repeat(bool isMac)
+    public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
     {
         string started = Path.Combine(_folder, "started");
         using Process holder = Program(isMac).Start(
@@ -56,7 +59,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
         }
 
         Assert.False(Directory.Exists($"/proc/{ids[0]}"));
-        Assert.EndsWith($"before releasing: {ids[1]}.", await told, StringComparison.Ordinal);
+        Assert.EndsWith($"before releasing the lock: {ids[1]}.", await told, StringComparison.Ordinal);
         Assert.Single((await group.Client.Locks.DescribeAsync("signals/a"))!.Holders);
 
         UnixSignals.Send(int.Parse(ids[1], CultureInfo.InvariantCulture), UnixSignal.Kill);

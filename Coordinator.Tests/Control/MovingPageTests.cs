@@ -17,7 +17,7 @@ public sealed partial class MovingPageTests(ServedGroup group) : IClassFixture<S
         string folder = Directory.CreateTempSubdirectory("moving-").FullName;
         await File.WriteAllTextAsync(Path.Combine(folder, "exported.json"), """{ "Shop": { "Currency": "EUR" } }""");
         long revision = (await group.Client.Configuration.PutAsync("app/size", "11")).Revision;
-        // The job has run, and its minimum hold time prevents a second run.
+        // The example above already ran the job, so the minimum hold time of its lock prevents a second run.
         Assert.Null(await group.Client.Locks.TryAcquireAsync("jobs/nightly"));
         string[] commands = [.. Command().Matches(ProjectFiles.Read("docs/moving.md")).Select(match => match.Groups[1].Value)];
         Assert.InRange(commands.Length, 10, 50);

@@ -33,13 +33,15 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal("Nothing was changed. The settings already have these values.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
         using CancellationTokenSource patience = new(ServedGroup.Patience);
         string instances;
-        // A new leader learns about an instance only when the instance reports again.
+        // Retry, because after a leader change the new leader learns about an application instance only from the
+        // instance's next report.
         do
             instances = (await RunAsync("config", "instances", "shell/")).Output;
         while (!instances.Contains("canary", StringComparison.Ordinal) && !patience.IsCancellationRequested);
         Assert.Contains("canary", instances, StringComparison.Ordinal);
 
-        // A script whose own rollout changed nothing must not drop another rollout.
+        // A rollout id that does not match is rejected. A script whose own rollout changed nothing therefore cannot
+        // drop a different rollout.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
         Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n", (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);

@@ -44,7 +44,7 @@ public sealed class TablesTests
         terminal.Write(Output.TableOf(columns, Output.Cut(columns, rows, terminal.Profile.Width)));
 
         string[] lines = written.ToString().TrimEnd().Split('\n');
-        // Three border lines and the header line.
+        // The table has four lines in addition to its rows: three borders and the header.
         Assert.Equal(rows.Length + 4, lines.Length);
         Assert.All(lines, line => Assert.InRange(line.TrimEnd().Length, 0, 100));
         Assert.All(["orders/42", "worker-3/", "1797832120470007", "tenants/c", "2026-12"], cell => Assert.Contains(cell, written.ToString(), StringComparison.Ordinal));

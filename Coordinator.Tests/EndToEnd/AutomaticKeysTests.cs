@@ -36,11 +36,12 @@ public sealed class AutomaticKeysTests
         await first.WroteAsync("Rejected an Orleans client at 127.0.0.1");
         await WriteAsOrleansClientAsync(new IPEndPoint(Address, ports[1]));
 
-        // This server has a loopback endpoint. It must still use the keys of the cluster.
+        // The second server has a loopback endpoint, but it must still use the TLS keys of the cluster that it joins.
         await using SiloProcess second = SiloProcess.Start(secondHome, SharedPostgres, "--join", home.DataFolder);
         await second.ReadyAsync();
 
-        // A restored database lacks the membership row and the key of the second server.
+        // Simulate a database restored from an old backup, which lacks the membership row and the key of the second
+        // server.
         await using (NpgsqlConnection connection = await home.ConnectAsync())
         {
             await using NpgsqlCommand restore = new(

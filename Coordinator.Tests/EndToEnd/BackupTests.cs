@@ -17,7 +17,7 @@ public sealed class BackupTests
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task A_server_can_be_saved_and_a_new_server_restored_from_the_file()
+    public async Task A_snapshot_saved_from_one_server_can_be_restored_on_a_new_server()
     {
         using SiloHome before = new();
         string file = Path.Combine(before.Folder, "group.snapshot");
@@ -41,7 +41,7 @@ public sealed class BackupTests
         Assert.Equal("blue", await Http.GetStringAsync(new Uri(after.Address, "/v1/config/app/colour")));
         await restored.StopAsync();
 
-        // A second restore must fail, because it would overwrite the data of the first start.
+        // A second restore must fail, because it would overwrite the data that the first restore created.
         await using SiloProcess twice = SiloProcess.Start(after, "--restore", file);
         Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
         Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
@@ -158,8 +158,8 @@ public sealed class BackupTests
     public async Task Invalid_arguments_print_the_usage(params string[] words) =>
         Assert.Contains("snapshot save FILE", await RunAsync(ExitCode.BadOptions, words), StringComparison.Ordinal);
 
-    // Deletes two of the three peers, as a lost disk would. The server is stopped, so its PostgreSQL is started just
-    // for this.
+    // Deletes two of the three peers from the database, as a lost disk would. The server is stopped, so this method
+    // starts its private PostgreSQL temporarily.
     private static async Task LosePeersAsync(SiloHome home)
     {
         using PrivatePostgres postgres = PrivateServer.Of(home);

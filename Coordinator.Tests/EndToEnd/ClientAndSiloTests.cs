@@ -7,7 +7,8 @@ using Coordinator.Installation.Postgres;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Tests the real client and plain HTTP against a real server while clients, databases or backends are killed.
+/// Tests the real client and plain HTTP requests against a real server while clients, databases or PostgreSQL backend
+/// processes are killed.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -85,7 +86,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task Terminating_backends_under_load_loses_no_acknowledged_write()
+    public async Task Terminating_PostgreSQL_backends_under_load_loses_no_acknowledged_write()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
@@ -108,7 +109,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
     }
 
     [Fact]
-    public async Task Backends_paused_past_the_watchdog_timeout_delay_requests_but_lose_no_acknowledged_write()
+    public async Task Pausing_PostgreSQL_backends_beyond_the_watchdog_timeout_delays_requests_but_loses_no_write()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient client = ClientOf(home);
@@ -122,7 +123,8 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             UnixSignals.Send(backend, UnixSignal.Stop);
         try
         {
-            // The watchdog closes the sockets. A backend that was paused during a write may still hold its row lock.
+            // Wait until the server's watchdog closes the stalled database connections and the peer reactivates. A
+            // backend that was paused during a write may still hold its row lock.
             await running.Process.WroteAsync("Reactivating the peer", before + 1);
         }
         finally

@@ -4,8 +4,8 @@ using Coordinator.Installation.Operator;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Three servers of the cluster host that start unsecured, with no TLS, no access control and a secret that must be
-/// rotated. Each round performs a rolling restart with new options, as encryption.md and access.md describe.
+/// A cluster of three servers that starts without TLS or access control, and with a shared secret that must be
+/// replaced. Tests secure it in several rounds of rolling restarts, as encryption.md and access.md describe.
 /// </summary>
 internal sealed class ClosingCluster : IAsyncDisposable
 {
@@ -49,7 +49,7 @@ internal sealed class ClosingCluster : IAsyncDisposable
 
     /// <inheritdoc cref="SecuredSilos.RestartInTurnAsync"/>
     public Task RestartInTurnAsync(ClosingRound round, Func<int, Task> afterEach) => _silos.RestartInTurnAsync(
-        // Until the second round, each server advertises and connects to plaintext addresses as before.
+        // In the first round of restarts, the servers still advertise and connect to plaintext addresses.
         round == ClosingRound.AcceptBoth ? "ws" : "wss",
         round switch
         {
@@ -94,6 +94,9 @@ internal enum ClosingRound
     /// <summary>Servers connect to each other with TLS and authenticate with the new secret.</summary>
     UseTheNew,
 
-    /// <summary>Servers reject clients without TLS or a token, and servers with the old secret.</summary>
+    /// <summary>
+    /// Servers reject clients that do not use TLS or have no access token. They also reject other servers that use the
+    /// old secret.
+    /// </summary>
     RefuseTheFormer,
 }

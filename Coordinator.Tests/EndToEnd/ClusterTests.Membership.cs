@@ -82,7 +82,7 @@ public sealed partial class ClusterTests
     }
 
     /// <summary>
-    /// The background writers of a client. Invariant: each write is requested once, and any error fails the test.
+    /// Runs background tasks that write through one client. They never retry a write, and any error fails the test.
     /// </summary>
     private sealed class Writing : IAsyncDisposable
     {

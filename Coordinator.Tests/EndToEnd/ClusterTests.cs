@@ -47,7 +47,8 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
     public async Task A_leader_that_shuts_down_gracefully_transfers_leadership_first()
     {
         long terms = 0;
-        // If the machine stalls for a second, the other servers hold an extra election, so retry.
+        // Retry, because a one-second stall of the machine causes an extra election, which raises the term by more than
+        // one.
         for (int run = 0; run < 3 && terms != 1; run++)
         {
             int leader = await cluster.LeaderAsync();

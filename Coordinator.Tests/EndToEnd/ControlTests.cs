@@ -52,7 +52,7 @@ public sealed class ControlTests : IDisposable
         Assert.Equal(124, (await Program.RunAsync("lock", "b", "--wait", "0", "--", "true")).Code);
         while (!IsAsleep())
             await Task.Delay(10);
-        // The command and its children receive the signal, and coordctl exits after them.
+        // coordctl forwards the signal to the command and its child processes, and exits after they do.
         UnixSignals.Send(holder.Id, UnixSignal.Terminate);
         await holder.WaitForExitAsync();
         Assert.Equal(128 + (int)UnixSignal.Terminate, holder.ExitCode);
@@ -80,7 +80,8 @@ public sealed class ControlTests : IDisposable
             holder.Dispose();
         }
 
-        // Tokens only increase, so a command that wrote after its successor started would break the order.
+        // Fencing tokens only increase. If a command wrote to the log after the next lock holder started, the tokens
+        // would be out of order.
         long[] tokens = [.. Lines(log).Select(line => long.Parse(line.Split(' ')[0], CultureInfo.InvariantCulture))];
         Assert.Equal(tokens.Order(), tokens);
         Assert.Equal(Commands, tokens.Distinct().Count());

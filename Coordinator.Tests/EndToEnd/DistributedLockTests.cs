@@ -4,7 +4,10 @@ using Medallion.Threading;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Tests every way to acquire through the DistributedLock interfaces, against a real server.</summary>
+/// <summary>
+/// Tests every way to acquire a lock or semaphore through the interfaces of the DistributedLock library, against a real
+/// server.
+/// </summary>
 [Collection(RunningSiloCollection.Name)]
 [Trait("Category", "Processes")]
 public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
@@ -19,7 +22,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     public DistributedLockTests(RunningSilo silo)
     {
         _address = silo.Home.Address.ToString();
-        // A long TTL keeps the locks if the machine stalls for a while.
+        // A long session TTL prevents the loss of locks if the machine stalls for a while.
         CoordinatorClientOptions options = new() { Endpoints = [_address], SessionTtl = TimeSpan.FromMinutes(2) };
         _clients = [new(options), new(options)];
         (_provider, _other) = (new(_clients[0]), new(_clients[1]));
@@ -107,8 +110,9 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     /// <summary>
-    /// The last reader releases while the caller cancels the upgrade. Whichever reaches the log first, the client and
-    /// the cluster must agree on what is held.
+    /// The last other reader releases its lock while the caller cancels its upgrade request. Whichever request reaches
+    /// the log first, the client and the cluster must agree on whether the caller holds the read lock or the write
+    /// lock.
     /// </summary>
     [Fact]
     public async Task An_upgrade_canceled_just_as_it_is_granted_leaves_either_the_read_lock_or_the_write_lock()
@@ -159,7 +163,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_wait_ends_with_a_timeout_that_names_the_holder_or_with_cancellation()
+    public async Task Waiting_for_a_held_lock_ends_on_cancellation_or_with_a_timeout_error_that_names_the_holder()
     {
         IDistributedLock ours = _provider.CreateLock("busy");
         await using IDistributedSynchronizationHandle held = await ours.AcquireAsync();

@@ -1,7 +1,8 @@
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A fact that requires running as root, as in most containers. PostgreSQL then runs as a different user.
+/// An xUnit fact that is skipped unless the tests run as root, as they do in most containers. PostgreSQL then runs as a
+/// different user.
 /// </summary>
 public sealed class FactAsRootAttribute : FactAttribute
 {

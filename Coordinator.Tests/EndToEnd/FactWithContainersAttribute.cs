@@ -4,8 +4,8 @@ using System.Diagnostics;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A fact that isolates processes in Linux namespaces, as a container or another machine would. It is skipped if
-/// namespaces cannot be created.
+/// An xUnit fact for a test that isolates processes in Linux namespaces, as a container or another machine would. The
+/// test is skipped if namespaces cannot be created.
 /// </summary>
 public sealed class FactWithContainersAttribute : FactAttribute
 {

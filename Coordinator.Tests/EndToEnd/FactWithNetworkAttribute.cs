@@ -3,7 +3,7 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>A fact that requires a non-loopback address on this machine.</summary>
+/// <summary>An xUnit fact that is skipped unless this machine has a non-loopback address.</summary>
 public sealed class FactWithNetworkAttribute : FactAttribute
 {
     public FactWithNetworkAttribute() => Skip = IPAddress.IsLoopback(Address) ? "This machine has only loopback addresses." : null;

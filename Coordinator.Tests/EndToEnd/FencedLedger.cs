@@ -4,8 +4,8 @@ using Coordinator.Client;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Records, outside the server, the results that the clients of a kill loop received: the acknowledged writes, and the
-/// highest fencing token of each lock. This type is thread-safe.
+/// Records the results that clients received while servers are killed repeatedly: the acknowledged writes, and the
+/// highest fencing token of each lock. Tests compare these records with the stored data. This type is thread-safe.
 /// </summary>
 internal sealed class FencedLedger
 {

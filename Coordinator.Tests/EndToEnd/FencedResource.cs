@@ -1,8 +1,9 @@
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A fenced counter outside the server that a lock protects. Callers read it and then write it non-atomically, so only
-/// the lock separates two updates, and only the fence stops a holder that has lost the lock. This type is thread-safe.
+/// A counter outside the server that is protected by a lock and checks fencing tokens. Callers read the counter and
+/// then write it in a separate step. Only the lock prevents concurrent updates, and only the token check stops a holder
+/// that has lost the lock. This type is thread-safe.
 /// </summary>
 internal sealed class FencedResource(string name)
 {
@@ -16,7 +17,8 @@ internal sealed class FencedResource(string name)
     public long Updates { get; private set; }
 
     /// <summary>
-    /// The number of accesses that the fence rejected because a newer holder had already used the resource.
+    /// The number of accesses that were rejected because a holder with a higher fencing token had already used the
+    /// resource.
     /// </summary>
     public long Refused { get; private set; }
 
@@ -33,7 +35,8 @@ internal sealed class FencedResource(string name)
     }
 
     /// <summary>
-    /// Reads the counter as the first access under a grant. Returns <see langword="null"/> if the token is stale.
+    /// Reads the counter. This must be the first access with the given fencing token. Returns <see langword="null"/> if
+    /// a higher token has already been used.
     /// </summary>
     public long? Read(long token)
     {

@@ -12,10 +12,10 @@ public sealed class FoldersAndOptionsTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_server_under_an_owner_only_folder_starts_and_restarts_after_a_kill_or_truncated_files()
+    public async Task A_server_in_an_owner_only_folder_starts_and_restarts_after_being_killed_or_finding_truncated_files()
     {
-        // As root, PostgreSQL runs as another user that cannot enter the folder, so its data is stored elsewhere.
-        // Otherwise it stays in the folder.
+        // When the tests run as root, PostgreSQL runs as another user that cannot enter this folder, so the PostgreSQL
+        // data is stored elsewhere. For other users, the data stays in the folder.
         using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         SiloStart start = new()
         {
@@ -33,7 +33,7 @@ public sealed class FoldersAndOptionsTests
         Assert.Equal(Environment.IsPrivilegedProcess, !home.ClusterHome.StartsWith(home.Folder, StringComparison.Ordinal));
         Assert.Contains(home.ClusterHome, first.Output, StringComparison.Ordinal);
 
-        // The disk of that location is monitored too.
+        // If the PostgreSQL data is stored elsewhere, the server also reports disk metrics for that location.
         using HttpClient http = new();
         string metrics = await http.GetStringAsync(new Uri(home.Address, "/metrics"));
         Assert.Equal(Environment.IsPrivilegedProcess, metrics.Contains("coordinator_folder=\"postgres\"", StringComparison.Ordinal));
@@ -82,7 +82,7 @@ public sealed class FoldersAndOptionsTests
             while (!log.Lines.Any(line => line.Id == 1024))
                 await Task.Delay(20);
             Assert.Contains("is missing", log.Lines.First(line => line.Id == 1024).Text, StringComparison.Ordinal);
-            // Earlier releases left this folder behind.
+            // Earlier versions left this log folder behind. It must not prevent the next start.
             Directory.CreateDirectory(Path.Combine(folder, "log"));
             await first.StopAsync();
         }
@@ -94,7 +94,7 @@ public sealed class FoldersAndOptionsTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_long_data_directory_with_special_characters_in_appsettings_json_takes_effect()
+    public async Task A_long_data_directory_path_with_special_characters_can_be_set_in_appsettings_json()
     {
         using SiloHome home = new();
         string copy = CopyProgram(Path.Combine(home.Folder, "program"));

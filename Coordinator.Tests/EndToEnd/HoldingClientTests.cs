@@ -64,7 +64,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         await once.DisposeAsync();
         await using (LockHandle again = await first.Locks.AcquireAsync("a", kept))
         {
-            // Disposing a released handle again must not affect its successor.
+            // Disposing the released handle again must not affect the new handle of the same lock.
             await once.DisposeAsync();
             Assert.Equal(once.FencingToken, again.FencingToken);
             Assert.NotNull(await second.Locks.DescribeAsync("a"));
@@ -75,7 +75,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         LockHandle other = Assert.IsType<LockHandle>(await second.Locks.TryAcquireAsync("a", kept));
         Assert.True(other.FencingToken > once.FencingToken);
         await other.DisposeAsync();
-        // The cached lock is idle, so a single try acquires it.
+        // The other client has only cached the lock and is not using it, so one TryAcquireAsync call acquires it.
         await using LockHandle last = Assert.IsType<LockHandle>(await first.Locks.TryAcquireAsync("a"));
         Assert.True(last.FencingToken > other.FencingToken);
     }
@@ -97,7 +97,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         await DescribeUntilAsync(first.Locks, "a", lockOf => lockOf.Waiters.Count == 1);
         // Wait longer than MaxHold, which counts from the grant and not from the request.
         await Task.Delay(TimeSpan.FromSeconds(4.2));
-        // Read the wall clock, which ValidUntil also uses, before the grant occurs.
+        // Read the wall clock before the lock is granted, to get a lower bound for ValidUntil.
         DateTimeOffset before = TimeProvider.System.GetUtcNow();
         await inner.DisposeAsync();
         LockHandle limited = await waiting.WaitAsync(Patience);
@@ -229,7 +229,7 @@ public sealed class HoldingClientTests(RunningSilo running)
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Every_kind_of_grant_and_wait_survives_a_server_kill()
+    public async Task All_held_locks_leases_and_waiting_requests_survive_when_the_server_is_killed()
     {
         using SiloHome home = new();
         SiloProcess silo = await StartAsync(home);

@@ -3,9 +3,9 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// One curl command from docs/http.md and the response shown below it. The words and structure of the actual response
-/// must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;" has no response
-/// on the page.
+/// One curl command from docs/http.md and the response that the page shows below it. The words and structure of the
+/// actual response must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;"
+/// runs in the background and has no response on the page.
 /// </summary>
 internal sealed partial record HttpPageExample(string Command, string Answer)
 {
@@ -39,7 +39,8 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
         + Life().Replace(Id().Replace(Command, id => numbers.GetValueOrDefault(id.Value, id.Value)), "600");
 
     /// <summary>
-    /// Returns whether <paramref name="answer"/> matches the page, and records the ids that it contains.
+    /// Returns whether the actual response matches the response on the page. Also records in <paramref name="numbers"/>
+    /// which actual id corresponds to each id on the page.
     /// </summary>
     public bool Fits(string answer, Dictionary<string, string> numbers)
     {
@@ -60,7 +61,8 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [GeneratedRegex("(?<=\"ttlSeconds\":)[0-9]+")]
     private static partial Regex Life();
 
-    // A response can contain empty lines, because each event ends with one.
+    // Matches the empty line before the next curl command. Other empty lines belong to a response, because each
+    // server-sent event ends with an empty line.
     [GeneratedRegex("\n\n(?=curl )")]
     private static partial Regex NextExample();
 

@@ -34,7 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task No_request_fails_while_one_server_grows_to_three_and_shrinks_to_a_different_one() => WhileAllLiveAsync(async () =>
+    public Task No_request_fails_while_two_servers_join_the_first_and_then_all_but_the_last_one_stop() => WhileAllLiveAsync(async () =>
     {
         SiloHome home = NewHome(), third = NewHome();
         SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
@@ -87,7 +87,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await Task.WhenAll(first.KillAsync(), b.KillAsync(), c.KillAsync());
         SiloProcess alone = Start(home, new SiloStart());
         await alone.ReadyAsync();
-        // Without this detection, Orleans would probe the dead silos for a minute.
+        // The server must detect that the killed processes have exited. Otherwise, Orleans would probe the dead silos
+        // for a minute.
         Assert.Equal(3, alone.Output.Split("has exited. It is now marked as dead").Length - 1);
         await alone.StopAsync();
     });
@@ -102,7 +103,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await first.ReadyAsync();
         using Postmaster postgres = home.FindPostmaster()!;
 
-        // Isolate the second server first like another service, and then like another container.
+        // Run the second server in its own Linux namespaces, first like a sandboxed service and then like a container.
         foreach (string[] apart in (string[][])[["--mount"], ["--mount", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc"]])
         {
             SiloStart start = new()

@@ -9,8 +9,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Runs many workers on a few locks while the leader is killed repeatedly. No update of a guarded counter may be lost,
-/// the history must be linearizable, every worker must get a lock, and no lock may remain held.
+/// Runs many workers on a few locks while the server is killed repeatedly. No update of a lock-protected counter may be
+/// lost, the history must be linearizable, every worker must get a lock, and no lock may remain held.
 /// COORDINATOR_LOCK_RUN_SECONDS sets the duration (scripts/lock-run sets it).
 /// </summary>
 [Collection(SiloProcesses.Name)]

@@ -8,8 +8,8 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Manages the peers of a running cluster. A server whose database was permanently deleted does not return as the old
-/// peer. It forwards requests to the other servers until it has a new peer.
+/// Loses and replaces peers of a running cluster. A server whose database was deleted does not rejoin as its old peer.
+/// It forwards requests to the other servers until it has a new peer.
 /// </summary>
 internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient client) : IPeersApart
 {
@@ -18,8 +18,8 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
     private readonly Dictionary<long, int> _lost = [];
 
     /// <summary>
-    /// Adds a peer, retrying while the previous change is still in progress or the leader has no link to the server
-    /// yet.
+    /// Adds a peer. Retries while the previous membership change is still in progress or the leader is not yet
+    /// connected to the new peer's server.
     /// </summary>
     public static async Task<long> AddAsync(CoordinatorClient client, Guid nonce, string? silo = null, long? replaces = null)
     {

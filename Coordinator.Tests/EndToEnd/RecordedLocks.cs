@@ -4,8 +4,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Acquires locks through the client and records the operations as the caller observes them. A caller does not choose
-/// its session, so each acquire is recorded as its own session that holds at most that lock.
+/// Acquires locks through the client and records the operations for a linearizability check. A caller cannot choose its
+/// session, so the history gives each acquire request its own session, which holds at most that one lock.
 /// </summary>
 internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> recorder)
 {
@@ -35,8 +35,8 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
                 recorder.Return(acquire, new LockOutput.Granted(handle.FencingToken));
                 return new RecordedHolding(recorder, caller, holder, handle);
             }
-            // The caller certainly holds nothing. This does not prove that the lock was held by another caller,
-            // because a caller of the same client may just have been ahead in the local queue.
+            // Record the request as having no effect. The failure does not prove that the lock was held, because
+            // another caller of the same client may just have been ahead in the client's local queue.
             recorder.HadNoEffect(acquire);
         }
         catch (OperationCanceledException)
@@ -56,7 +56,9 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
     }
 }
 
-/// <summary>A granted lock, which is recorded until it is released or its client shuts down.</summary>
+/// <summary>
+/// A granted lock whose release is recorded in the history, whether the caller releases it or its client shuts down.
+/// </summary>
 internal sealed class RecordedHolding(
     OperationRecorder<LockInput, LockOutput> recorder, int caller, long holder, LockHandle handle)
 {

@@ -3,7 +3,10 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Performs puts, gets and deletes through the client and records them as the caller observes them.</summary>
+/// <summary>
+/// Writes, reads and deletes configuration keys through the client, and records the operations for a linearizability
+/// check.
+/// </summary>
 internal sealed class RecordedSettings(CoordinatorConfiguration configuration, OperationRecorder<ConfigInput, ConfigOutput> recorder)
 {
     public Task PutAsync(int caller, string key, string value) => RecordAsync(caller, new ConfigInput.Put(key, value), async () =>
@@ -17,7 +20,9 @@ internal sealed class RecordedSettings(CoordinatorConfiguration configuration, O
             ? new ConfigOutput.Found(entry.GetString(), entry.Version, entry.ModifyRevision)
             : new ConfigOutput.NotFound());
 
-    /// <summary>Records a delete without its revision, which the client does not return.</summary>
+    /// <summary>
+    /// Deletes a key and records the operation. The record has no revision, because the client does not return one.
+    /// </summary>
     public Task DeleteAsync(int caller, string key) => RecordAsync(caller, new ConfigInput.Delete(key), async () =>
         await configuration.DeleteAsync(key) ? new ConfigOutput.Deleted(null) : new ConfigOutput.NotFound());
 

@@ -6,8 +6,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Rolls out settings to fifty instances while leaders are killed. Each rollout must go live exactly once or be
-/// dropped.
+/// Rolls out settings to fifty application instances while group leaders are killed. Each rollout must be published
+/// exactly once or be dropped.
 /// </summary>
 [Collection(SiloProcessesOfClusters.Name)]
 [Trait("Category", "Processes")]
@@ -18,11 +18,11 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
     private const int Canaries = 5;
     private const int Rounds = 6;
 
-    /// <summary>The value that makes an instance unhealthy.</summary>
+    /// <summary>The setting value that makes an application instance unhealthy.</summary>
     private const string Ill = "13";
 
     [Fact]
-    public async Task Each_rollout_goes_live_exactly_once_or_is_dropped_when_the_leader_is_killed()
+    public async Task Each_rollout_is_published_exactly_once_or_dropped_when_the_leader_is_killed()
     {
         Random random = new(1);
         await using CoordinatorClient client = cluster.Client();
@@ -75,7 +75,8 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
         {
             if (await client.Configuration.FindReleaseAsync("faults/") is not { } latest || !latest.Keys.Contains("faults/Shop/Items"))
                 return false;
-            // If the validation timed out, the latest rollout is still the previous one.
+            // If the rollout timed out during validation, it was never created, and FindReleaseAsync returned the
+            // previous rollout.
             if (!latest.IsPublished)
                 await latest.DropAsync();
             return latest.IsPublished && (await client.Configuration.GetAsync("faults/Shop/Items"))!.GetString() == items;

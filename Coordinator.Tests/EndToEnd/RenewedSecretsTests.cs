@@ -63,7 +63,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         }
 
         string token = await RenewTokenAsync();
-        // The token that each client presented last.
+        // The access token that each client presented last.
         ConcurrentDictionary<object, string> shown = new();
         CoordinatorClient Connect()
         {
@@ -103,7 +103,8 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
             await load.ProgressAsync();
             output.WriteLine($"renewed: a round of the secret, {load.Failed} requests failed");
         }
-        // A server that starts with only the new secrets is accepted by the servers that reloaded them.
+        // Restart each server with only the new secrets. The other servers, which reloaded the secrets while running,
+        // must accept it.
         await cluster.RestartInTurnAsync("wss", options, _ => load.ProgressAsync());
         output.WriteLine($"renewed: {await load.EndAsync()}");
         Assert.Empty(load.Ledger.UncertainWrites);

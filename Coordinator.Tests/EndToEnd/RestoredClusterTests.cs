@@ -31,14 +31,15 @@ public sealed class RestoredClusterTests : IDisposable
         var cluster = new RunningCluster { Args = silo => Restoring(silo == 2 ? Early : Late) };
         try
         {
-            // The last server has different files, so no server bootstraps the cluster.
+            // Server c is given different snapshot files than servers a and b, so no server bootstraps the cluster.
             foreach (int silo in RunningCluster.All)
                 cluster.Start(silo);
             await cluster.Silo(0).WroteAsync("Server c is set to restore group 0 from the file");
             await cluster.Silo(2).WroteAsync("Server a is set to restore group 0 from the file");
             await cluster.Silo(2).StopAsync();
 
-            // Kill the second server while it stores its peers. The other servers have stored theirs by then.
+            // Kill server b while it writes its restored peers to its database. A table lock delays that write until
+            // the other servers have written theirs.
             cluster.Args = _ => Restoring(Late);
             await using (NpgsqlConnection connection = await cluster.Home(1).ConnectAsync())
             {
@@ -55,7 +56,7 @@ public sealed class RestoredClusterTests : IDisposable
             }
             await cluster.Start(1).ReadyAsync();
 
-            // The grace period leaves time for this check.
+            // This check uses the time in which the restored cluster grants no locks yet.
             await RefusedAsync(cluster, silo: 2);
             foreach (int silo in RunningCluster.All)
                 await CheckAsync(cluster.Urls[silo], known);
@@ -119,7 +120,7 @@ public sealed class RestoredClusterTests : IDisposable
         }
     }
 
-    /// <summary>Creates a client whose session TTL is shorter than the grace period.</summary>
+    /// <summary>Creates a client whose session TTL is shorter than the grace period after the restore.</summary>
     private static CoordinatorClient Client(params string[] urls) => new(new CoordinatorClientOptions
     {
         Endpoints = urls,
@@ -127,6 +128,6 @@ public sealed class RestoredClusterTests : IDisposable
         RequestTimeout = Patience,
     });
 
-    /// <summary>The revision and token that a group issued before it was saved.</summary>
+    /// <summary>The revision and fencing token that a group issued before its snapshot was saved.</summary>
     private sealed record Known(string Space, long Revision, long Token);
 }

@@ -8,8 +8,9 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A cluster of real server processes, initially three. In the cluster host, each server has its own private
-/// PostgreSQL. In the Orleans host, the servers share four: one for each peer and one for the silos themselves.
+/// A cluster of real server processes, initially three. With the cluster host, each server has its own private
+/// PostgreSQL instance. With the Orleans host, the servers share four PostgreSQL instances: one for each peer and one
+/// for the Orleans membership.
 /// </summary>
 public sealed class RunningCluster : IAsyncLifetime
 {
@@ -22,8 +23,8 @@ public sealed class RunningCluster : IAsyncLifetime
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
     /// <summary>
-    /// Returns the address at which the first server opens its link to the second. If <see langword="null"/>, servers
-    /// connect directly to the listen address.
+    /// A function that takes the indexes of two servers and returns the address at which the first connects to the
+    /// second. If <see langword="null"/>, servers connect directly to each other's listen address.
     /// </summary>
     internal Func<int, int, Uri>? LinkOf { get; init; }
 
@@ -126,7 +127,10 @@ public sealed class RunningCluster : IAsyncLifetime
             await Silo(silo).ReadyAsync();
     }
 
-    /// <summary>Waits until every server reports the given voters and fault tolerance.</summary>
+    /// <summary>
+    /// Waits until every server reports the given number of voters, the given number of tolerated failures and the
+    /// given servers as hosts of the peers.
+    /// </summary>
     internal async Task AwaitVotersAsync(int voters, int tolerated, params string[] silos)
     {
         foreach (int silo in Everyone)
@@ -141,7 +145,8 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Starts another process that claims to be <paramref name="silo"/>, with its own home and an empty database.
+    /// Starts a second process with the same server id as server <paramref name="silo"/>. The process has its own
+    /// folder and an empty database.
     /// </summary>
     internal async Task<SiloProcess> StartAsAsync(int silo, SiloHome home, string secret)
     {
@@ -188,7 +193,7 @@ public sealed class RunningCluster : IAsyncLifetime
     {
         int leader = -1;
         await UntilAsync(
-            async () => (leader = await TryLeaderAsync(asked)) >= 0, "somebody leads");
+            async () => (leader = await TryLeaderAsync(asked)) >= 0, "a leader is elected");
         return leader;
     }
 

@@ -34,7 +34,7 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
 
     /// <summary>Starts all servers and waits until they are ready.</summary>
     /// <param name="link">
-    /// The scheme of the links between servers, <c>ws</c> or <c>wss</c>. The servers advertise <c>http</c> or
+    /// The URL scheme of the connections between servers, <c>ws</c> or <c>wss</c>. The servers advertise <c>http</c> or
     /// <c>https</c> to clients accordingly.
     /// </param>
     public async Task StartAsync(string link, params string[] options)

@@ -36,7 +36,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
-    public async Task The_service_manager_receives_status_notifications_and_the_collector_metrics_traces_and_logs()
+    public async Task The_server_notifies_the_service_manager_and_sends_metrics_traces_and_logs_to_the_collector()
     {
         using SiloHome home = new();
         string path = Path.Combine(home.Folder, "notify");
@@ -56,8 +56,8 @@ public sealed class ServiceTests
                 ["OTEL_SERVICE_NAME"] = "locks-of-the-test",
             },
         };
-        // Pending telemetry is flushed at shutdown within two seconds, which is occasionally too short on a busy
-        // machine.
+        // Retry if telemetry is missing. The server has two seconds to flush it at shutdown, which is occasionally too
+        // short on a busy machine.
         for (int run = 0; run < 3 && received.Count < 3; run++)
         {
             await using SiloProcess silo = SiloProcess.Start(home, start);

@@ -5,8 +5,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Tests the guarantees of three server processes, regardless of which host runs their peers. Each test must leave the
-/// servers running.
+/// The base class for tests that three server processes must pass with both the cluster host and the Orleans host. Each
+/// test must leave the servers running.
 /// </summary>
 public abstract class ServingSilosScenario(ITestOutputHelper output)
 {
@@ -15,7 +15,10 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
 
     protected ITestOutputHelper Output => output;
 
-    /// <summary>The environment variable that sets how many times the leader is lost. The default is once.</summary>
+    /// <summary>
+    /// The name of the environment variable that sets how many times a test kills or pauses the leader's server. The
+    /// default is once.
+    /// </summary>
     protected abstract string LossesVariable { get; }
 
     [Fact]
@@ -74,8 +77,8 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
 
     private protected abstract Task<LostLeader> FindLeaderAsync();
 
-    /// <summary>The server that currently leads and is about to be lost.</summary>
-    /// <param name="IsMadeUpForAsync">Waits until the other servers have recovered as the host guarantees.</param>
+    /// <summary>The server that hosts the leader and that the test is about to kill or pause.</summary>
+    /// <param name="IsMadeUpForAsync">Waits until the other servers have recovered from the failure.</param>
     /// <param name="IsBackAsync">
     /// Restarts the server and waits until the cluster is healthy. Returns <see langword="false"/> if the test machine
     /// disturbed this round, which then does not count.

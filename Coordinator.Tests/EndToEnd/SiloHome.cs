@@ -5,8 +5,8 @@ using PostgresPrograms = Coordinator.Tests.Postgres.PostgresPrograms;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A temporary folder and a dedicated port for servers that are started one after another. Disposing it removes their
-/// leftover processes and folders.
+/// The temporary folder and port of a test server. They outlive the server process, so that the server can be
+/// restarted. Disposing this object stops leftover processes and deletes the folders.
 /// </summary>
 internal sealed class SiloHome : IDisposable
 {
@@ -48,7 +48,10 @@ internal sealed class SiloHome : IDisposable
 
     public string ClusterFolder => Path.Combine(ClusterHome, "cluster");
 
-    /// <summary>Returns the running postmaster of this home, or <see langword="null"/> if none is running.</summary>
+    /// <summary>
+    /// Returns the postmaster process of this server's private PostgreSQL, or <see langword="null"/> if none is
+    /// running.
+    /// </summary>
     public Postmaster? FindPostmaster() => Postmaster.Find(ClusterFolder);
 
     /// <summary>Opens a connection to the private PostgreSQL in the same way as the server does.</summary>
@@ -90,7 +93,8 @@ internal sealed class SiloHome : IDisposable
         PostmasterFile? file = PostmasterFile.Read(clusterFolder);
         if (leftOver is not null)
         {
-            // An immediate shutdown, unlike a kill, releases all shared memory. A test may have paused the server.
+            // Request an immediate shutdown, which, unlike a kill, releases all shared memory. Also send SIGCONT,
+            // because a test may have paused PostgreSQL.
             PostgresPrograms.Signal(leftOver.Pid, "QUIT");
             PostgresPrograms.Signal(leftOver.Pid, "CONT");
             SpinWait.SpinUntil(() => !leftOver.IsAlive, TimeSpan.FromSeconds(10));

@@ -7,13 +7,13 @@ using SiloExit = Coordinator.Peers.Startup.ExitCode;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Runs the built server as a real process in its own process group. Disposing it kills the process. Its
-/// <see cref="SiloHome"/> removes anything left behind.
+/// Runs the built server as a real process in its own process group. Disposing this object kills the process. The
+/// <see cref="SiloHome"/> of the server removes any files and processes that remain.
 /// </summary>
 internal sealed class SiloProcess : IAsyncDisposable
 {
-    // A server forces its exit, with a different exit code, after ten seconds on its own clock. The rest is margin for
-    // a busy machine.
+    // If a graceful shutdown takes more than ten seconds, the server forces its exit with a different exit code. The
+    // other 20 seconds are a margin for a busy machine.
     private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
@@ -38,7 +38,8 @@ internal sealed class SiloProcess : IAsyncDisposable
     public SiloHome Home { get; }
 
     /// <summary>
-    /// Whether other servers also use this server's PostgreSQL, which then stops with the last of them.
+    /// Whether other servers also use this server's PostgreSQL. A shared PostgreSQL keeps running until the last of
+    /// those servers stops.
     /// </summary>
     public bool SharesPostgres { get; }
 
@@ -79,15 +80,16 @@ internal sealed class SiloProcess : IAsyncDisposable
     public static SiloProcess Start(SiloHome home, params string[] args) => Start(home, new SiloStart(), args);
 
     /// <summary>
-    /// Starts a server that uses the home's port and folder, unless <paramref name="args"/> override them.
+    /// Starts a server that uses the port and data directory of <paramref name="home"/>, unless <paramref name="args"/>
+    /// override them.
     /// </summary>
     public static SiloProcess Start(SiloHome home, SiloStart start, params string[] args)
     {
         string program = Path.Combine(start.ProgramFolder ?? ProgramFolder, "Coordinator.Silo.dll");
         List<string> words = [.. start.Launcher, "dotnet", program, .. start.DefaultArgs(home), .. args];
 
-        // setsid calls exec here, so the process keeps its id and leads a group that can receive Ctrl-C as from a
-        // terminal.
+        // setsid replaces itself with the server, so the process id stays the same. The server then has its own process
+        // group, which tests can signal as Ctrl-C in a terminal does.
         ProcessStartInfo info = new("setsid", words)
         {
             RedirectStandardOutput = true,
@@ -97,7 +99,7 @@ internal sealed class SiloProcess : IAsyncDisposable
         // Most test servers live only seconds. Recompiling hot methods would use a third of their CPU time.
         info.Environment["DOTNET_TieredPGO"] = "0";
         info.Environment["DOTNET_TC_CallCountThreshold"] = "3E8";
-        // Write-protecting compiled code would use another tenth.
+        // Write-protecting JIT-compiled code would use another tenth of the server's CPU time.
         info.Environment["DOTNET_EnableWriteXorExecute"] = "0";
         // The server must use the default GC settings.
         info.Environment.Remove("DOTNET_GCgen0size");

@@ -1,8 +1,8 @@
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// The collection of tests that start servers. They run sequentially, because each needs the machine's cores to meet
-/// its timeouts.
+/// The xUnit collection of tests that start server processes. The tests run sequentially, because each needs all CPU
+/// cores to meet its timeouts.
 /// </summary>
 [CollectionDefinition(Name)]
 public sealed class SiloProcesses
@@ -11,9 +11,9 @@ public sealed class SiloProcesses
 }
 
 /// <summary>
-/// The collection of sequential tests that start whole clusters. It is separate from <see cref="SiloProcesses"/>
-/// because each collection gets one core. This collection starts when another finishes, whereas a combined collection
-/// would keep running alone at the end.
+/// The xUnit collection of tests that start whole clusters. It is separate from <see cref="SiloProcesses"/> to shorten
+/// the test run. xUnit runs the tests of a collection sequentially, so one combined collection would still be running
+/// after all others had finished.
 /// </summary>
 [CollectionDefinition(Name)]
 public sealed class SiloProcessesOfClusters

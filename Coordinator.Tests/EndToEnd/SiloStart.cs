@@ -12,13 +12,16 @@ internal sealed record SiloStart
     public Dictionary<string, string> Environment { get; init; } = [];
 
     /// <summary>
-    /// Whether to omit <c>--listen</c> and <c>--data</c>. The home's folder is still the working directory.
+    /// Whether to omit <c>--listen</c> and <c>--data</c>. The folder of the <see cref="SiloHome"/> is still the working
+    /// directory.
     /// </summary>
     public bool WithoutDefaultArgs { get; init; }
 
     public bool SharesPostgres { get; init; }
 
-    /// <summary>The address for readiness checks, or <see langword="null"/> to use the home's address.</summary>
+    /// <summary>
+    /// The address for readiness checks, or <see langword="null"/> to use the address of the <see cref="SiloHome"/>.
+    /// </summary>
     public Uri? Address { get; init; }
 
     /// <summary>

@@ -7,14 +7,16 @@ using Npgsql;
 
 namespace Coordinator.Tests.EndToEnd;
 
-/// <summary>Tests that a server starts, stops and restarts, regardless of what happened to it in between.</summary>
+/// <summary>
+/// Tests that a server starts, stops and restarts, even after it or its PostgreSQL was killed or interrupted.
+/// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class StartAndStopTests
 {
     [Fact]
-    public async Task Ctrl_C_stops_a_server_gracefully_a_restart_finds_its_data_and_a_second_Ctrl_C_forces_the_exit()
+    public async Task Ctrl_C_stops_a_server_gracefully_and_a_second_Ctrl_C_forces_it_to_exit()
     {
         using SiloHome home = new();
         await using (SiloProcess first = SiloProcess.Start(home))
@@ -33,7 +35,7 @@ public sealed class StartAndStopTests
             await second.ReadyAsync();
             await ExecuteAsync(home, "INSERT INTO mark VALUES (1)");
             using Postmaster postmaster = home.FindPostmaster()!;
-            UnixSignals.Send(postmaster.Pid, UnixSignal.Stop); // Makes the graceful shutdown slow.
+            UnixSignals.Send(postmaster.Pid, UnixSignal.Stop); // Pause PostgreSQL to slow down the graceful shutdown.
             second.SignalGroup(UnixSignal.Interrupt);
             await second.WroteAsync("Stopping: Ctrl-C");
             // An immediate second signal would be treated as the same key press.
@@ -50,14 +52,15 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task A_killed_PostgreSQL_restarts_despite_a_stale_pid_file_and_a_hung_one_does_not_block_shutdown()
+    public async Task The_server_recovers_from_a_killed_PostgreSQL_and_can_stop_while_PostgreSQL_hangs()
     {
         using SiloHome home = new();
         await using SiloProcess first = SiloProcess.Start(home);
         await first.ReadyAsync();
         await first.KillAsync();
         home.FindPostmaster()!.Kill();
-        // Another process occupies the port at which other silos would probe the dead silo.
+        // Occupy the Orleans port of the killed silo, as an unrelated process might. The restarted server must still
+        // detect that the silo has exited.
         string port = (await File.ReadAllTextAsync(Path.Combine(home.DataFolder, "orleans.ports"))).Split(' ')[0];
         using TcpListener stranger = new(IPAddress.Loopback, int.Parse(port, CultureInfo.InvariantCulture));
         try
@@ -115,7 +118,7 @@ public sealed class StartAndStopTests
         {
             if (runs > 0)
                 Directory.Delete(home.DataFolder, recursive: true);
-            // An interrupted start can leave this folder owned by root, not yet by the PostgreSQL user.
+            // An interrupted start can leave this folder owned by root instead of the PostgreSQL user.
             Directory.CreateDirectory(home.ClusterHome);
             await using SiloProcess interruptedInInitdb = SiloProcess.Start(home);
             await interruptedInInitdb.WroteAsync("Creating a private PostgreSQL");

@@ -106,7 +106,9 @@ public sealed class WatchRunTests(ITestOutputHelper output)
         return told;
     }
 
-    /// <summary>Replays the stored history with a new watch. The result is the reference for all watchers.</summary>
+    /// <summary>
+    /// Reads the stored history with a new watch. Every watcher must have received exactly this history.
+    /// </summary>
     private async Task<List<string>> ReplayAsync(CoordinatorClient client)
     {
         List<string> history = [];

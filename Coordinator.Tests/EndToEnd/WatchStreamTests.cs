@@ -24,7 +24,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task An_event_stream_delivers_every_change_once_across_a_server_kill()
+    public async Task An_event_stream_delivers_every_change_exactly_once_even_if_the_server_is_killed()
     {
         string last;
         List<string> told = [];
@@ -92,7 +92,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task An_election_can_be_observed_across_a_server_kill()
+    public async Task Observing_an_election_can_be_resumed_after_the_server_is_killed()
     {
         string last;
         SiloProcess first = SiloProcess.Start(_home);
@@ -118,7 +118,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task WebSocket_watch_pages_deliver_every_change_once_across_a_server_kill()
+    public async Task A_WebSocket_watch_delivers_every_change_exactly_once_even_if_the_server_is_killed()
     {
         long next;
         SiloProcess first = SiloProcess.Start(_home);

@@ -12,7 +12,10 @@ using Npgsql;
 
 namespace Coordinator.Tests.Fences;
 
-/// <summary>Tests fenced Entity Framework Core saves within the scope of a lock.</summary>
+/// <summary>
+/// Tests that Entity Framework Core saves within a <c>FenceSaveChanges</c> scope check the fencing token of the lock in
+/// the database.
+/// </summary>
 public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest(server)
 {
     private static readonly HeldLock Paused = new(33, "orders/42");
@@ -57,7 +60,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// The next user of the context, including a user of a pooled context, must not be affected by the lock.
+    /// The lock must not affect the next code that uses the context, including code that rents the context from a pool.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -109,7 +112,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(false, false)]
     [InlineData(true, true)]
     [InlineData(false, true)]
-    public async Task A_save_that_contains_a_nested_save_still_asserts_the_fence(bool hasOwnTransaction, bool hasOwnLock)
+    public async Task A_save_that_contains_a_nested_save_still_checks_the_fencing_token(bool hasOwnTransaction, bool hasOwnLock)
     {
         SavesFirst saves = new(
             () => ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 34, 34)"), hasOwnTransaction,
@@ -124,13 +127,16 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(AutoTransactionBehavior.WhenNeeded, shop.Database.AutoTransactionBehavior);
     }
 
-    /// <summary>The scope is disposed before the connection opens.</summary>
+    /// <summary>
+    /// The fence scope is disposed before the asynchronous save opens its connection. The save must still check the
+    /// fencing token.
+    /// </summary>
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, false)]
     [InlineData(true, true)]
     [InlineData(false, true)]
-    public async Task A_save_whose_task_outlives_its_scope_asserts_the_lock(bool isOfContext, bool isReleased)
+    public async Task A_save_that_outlives_its_fence_scope_still_checks_the_fencing_token(bool isOfContext, bool isReleased)
     {
         await SaveAsync(Next, "34", isAsync: true, hasOwnTransaction: false);
         OpensLater opening = new();
@@ -162,8 +168,8 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// By the time the new lock is known, Entity Framework Core has already chosen to run a single statement without a
-    /// transaction.
+    /// An interceptor opens a fence scope after the save has started. For a single statement, Entity Framework Core has
+    /// by then decided to use no transaction, so the token cannot be checked and the save must fail.
     /// </summary>
     [Theory]
     [InlineData(true, 1, true)]
@@ -172,7 +178,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(false, 2, true)]
     [InlineData(false, 2, false)]
     [InlineData(false, 1, true)]
-    public async Task A_lock_added_while_a_save_starts_is_either_asserted_or_the_save_fails(
+    public async Task If_a_fence_scope_is_opened_during_a_save_the_save_either_checks_its_token_or_fails(
         bool isInScope, int changes, bool isAsync)
     {
         await ExecuteAsync("SELECT coordinator.assert_fence('stock/7', 40, 40)");
@@ -195,12 +201,13 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// The first attempt loses its connection after the assertion. The retry must assert again in its own transaction.
+    /// The first attempt loses its connection after the fencing token was checked. The retry must check the token again
+    /// in its own transaction.
     /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task An_execution_strategy_retries_the_assertion_together_with_the_save(bool isAsync)
+    public async Task An_execution_strategy_retries_the_fencing_token_check_together_with_the_save(bool isAsync)
     {
         LosesConnectionOnce fault = new();
         await using Shop shop = new(Options(retries: true, fault));
@@ -222,7 +229,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task The_fence_is_asserted_in_an_explicit_transaction_inside_an_execution_strategy()
+    public async Task The_fencing_token_is_checked_in_an_explicit_transaction_inside_an_execution_strategy()
     {
         await using Shop shop = new(Options(retries: true));
         using (Next.FenceSaveChanges())
@@ -239,7 +246,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task Contexts_in_nested_scopes_assert_the_locks_of_all_scopes()
+    public async Task A_save_in_nested_fence_scopes_checks_the_tokens_of_all_scopes()
     {
         using FenceScope outer = Next.FenceSaveChanges();
         using (new HeldLock(40, "stock/7").FenceSaveChanges())
@@ -253,7 +260,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task The_assertion_is_part_of_an_ambient_TransactionScope()
+    public async Task The_fencing_token_check_takes_part_in_an_ambient_TransactionScope()
     {
         using (TransactionScope scope = new(TransactionScopeAsyncFlowOption.Enabled))
         using (Next.FenceSaveChanges())
@@ -269,7 +276,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_connection_that_does_not_enlist_in_a_TransactionScope_asserts_in_its_own_transaction()
+    public async Task A_connection_that_does_not_enlist_in_a_TransactionScope_checks_the_token_in_its_own_transaction()
     {
         await using Shop shop = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString + ";Enlist=false").UseFences().Options);
         (await shop.Orders.SingleAsync()).State = "34";
@@ -306,7 +313,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_task_that_outlives_its_scope_cannot_write_under_a_released_lock()
+    public async Task A_task_that_outlives_its_fence_scope_cannot_write_after_the_lock_is_released()
     {
         HeldLock held = new(34, "orders/42");
         TaskCompletionSource released = new();
@@ -331,7 +338,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_context_scope_survives_a_yield_return_and_the_return_of_the_method_that_started_it()
+    public async Task A_fence_scope_bound_to_a_context_stays_active_across_yield_return_and_async_method_boundaries()
     {
         await using Shop shop = new(Options());
         await foreach (int id in AddEachAsync())
@@ -367,7 +374,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_context_scope_ends_when_the_pool_reuses_the_context()
+    public async Task A_fence_scope_bound_to_a_context_ends_when_the_pool_reuses_the_context()
     {
         PooledDbContextFactory<Shop> pool = new(Options());
         HeldLock held = new(34, "orders/42");
@@ -388,15 +395,15 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public void Starting_a_scope_on_a_context_without_UseFences_throws()
+    public void Opening_a_fence_scope_on_a_context_without_UseFences_throws()
     {
         using Shop shop = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString).Options);
         Assert.Throws<InvalidOperationException>(() => Next.FenceSaveChanges(shop));
     }
 
     /// <summary>
-    /// As documented, SaveChanges asserts even without changes, and the assertion lasts until a rollback to an earlier
-    /// savepoint.
+    /// SaveChanges checks the fencing token even if there are no changes. The check then protects later statements in
+    /// the transaction, unless the transaction is rolled back to an earlier savepoint.
     /// </summary>
     [Fact]
     public async Task Other_statements_are_fenced_by_an_earlier_SaveChanges_in_the_same_transaction()
@@ -421,9 +428,12 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Task<int> UpdateAsync() => shop.Orders.ExecuteUpdateAsync(set => set.SetProperty(order => order.State, "updated"));
     }
 
-    /// <summary>Entity Framework Core rolls back to its own savepoint, which comes after the assertion.</summary>
+    /// <summary>
+    /// After a failed save, Entity Framework Core rolls back to its own savepoint. That savepoint is created after the
+    /// fencing token check, so the check stays in effect.
+    /// </summary>
     [Fact]
-    public async Task A_failed_save_in_a_transaction_leaves_the_lock_asserted()
+    public async Task A_failed_save_in_a_transaction_does_not_undo_the_fencing_token_check()
     {
         await using Shop shop = new(Options());
         using FenceScope scope = Next.FenceSaveChanges();
@@ -437,7 +447,10 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         Assert.Equal(34, await FloorAsync("orders/42"));
     }
 
-    /// <summary>In a separate transaction, the second context would wait for the first transaction to end.</summary>
+    /// <summary>
+    /// Both contexts must use the same transaction. With its own transaction, the second context would block until the
+    /// first transaction ends.
+    /// </summary>
     [Fact]
     public async Task Contexts_that_share_a_transaction_save_under_one_lock()
     {
@@ -458,7 +471,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_save_waits_for_other_transactions_under_its_lock_up_to_the_context_command_timeout()
+    public async Task A_save_waits_for_another_transaction_under_the_same_lock_up_to_the_command_timeout_of_the_context()
     {
         await using NpgsqlConnection first = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction writing = await first.BeginTransactionAsync();
@@ -531,8 +544,8 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// An interceptor that performs a nested save during the first save, lets the next holder take the fence, and then
-    /// adds another change to the outer save.
+    /// An interceptor that performs a nested save during the first save. It then lets the next lock holder record its
+    /// higher token, and adds another change to the outer save.
     /// </summary>
     private sealed class SavesFirst(Func<Task> comeNext, bool hasOwnTransaction, HeldLock? ownLock) : SaveChangesInterceptor
     {

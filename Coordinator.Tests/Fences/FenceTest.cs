@@ -8,7 +8,8 @@ using Npgsql;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>
-/// A base class that gives each test its own database, with the fences installed and a table that they guard.
+/// A base class that gives each test its own database. The database has the fencing function installed and an
+/// <c>orders</c> table to write to.
 /// </summary>
 public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
@@ -34,7 +35,9 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
 
     protected string ConnectionString => server.ConnectionString(_database);
 
-    /// <summary>Asserts the fence and updates the order in one transaction.</summary>
+    /// <summary>
+    /// Checks the fencing token of <paramref name="held"/> and updates the order in the same transaction.
+    /// </summary>
     protected async Task ShipAsync(
         HoldingHandle held, string state, IsolationLevel isolation = IsolationLevel.ReadCommitted, bool isAsync = true)
     {
@@ -59,7 +62,9 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
 
     protected Task<long> FloorAsync(string resource) => QueryAsync<long>($"SELECT floor FROM coordinator.fence WHERE resource = '{resource}'");
 
-    /// <summary>Replaces the installed fences with version 1, as the first release with fences installed it.</summary>
+    /// <summary>
+    /// Replaces the installed fence table and function with version 1, which earlier Coordinator releases installed.
+    /// </summary>
     protected Task InstallVersion1Async() => ExecuteAsync("DROP SCHEMA coordinator CASCADE;\n" + ProjectFile("install-version-1.sql"));
 
     protected static string ProjectFile(string name) => ProjectFiles.Read($"Coordinator.Tests/Fences/{name}");

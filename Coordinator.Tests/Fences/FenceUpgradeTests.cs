@@ -13,7 +13,7 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
     private const string Version = "SELECT coalesce(obj_description('coordinator.assert_fence'::regproc), 'version 1')";
 
     [Fact]
-    public async Task An_upgrade_keeps_the_recorded_floors_and_the_execute_permissions()
+    public async Task Upgrading_the_fence_function_keeps_the_recorded_tokens_and_the_execute_permissions()
     {
         await InstallVersion1Async();
         await ExecuteAsync("CREATE ROLE fence_caller; GRANT EXECUTE ON FUNCTION coordinator.assert_fence TO fence_caller, PUBLIC");

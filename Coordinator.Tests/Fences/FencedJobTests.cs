@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Fences;
 public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
 {
     [Fact]
-    public async Task Saves_of_a_run_that_lost_its_lock_are_rejected_for_injected_and_factory_contexts()
+    public async Task A_job_run_that_lost_its_lock_cannot_save_through_an_injected_or_factory_created_context()
     {
         await using TestCluster cluster = new();
         JobWork work = new();

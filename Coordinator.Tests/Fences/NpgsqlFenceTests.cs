@@ -28,7 +28,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Asserting_in_a_completed_transaction_or_in_one_of_another_connection_throws()
+    public async Task AssertFence_throws_for_a_completed_transaction_or_a_transaction_of_another_connection()
     {
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction over = await connection.BeginTransactionAsync();
@@ -41,15 +41,15 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// The two transactions overlap. The later one must wait, and must not continue without seeing the write of the
-    /// first.
+    /// The transactions of two successive lock holders overlap. The later one must wait, and must then either see the
+    /// write of the first or fail.
     /// </summary>
     [Theory]
     [InlineData(IsolationLevel.ReadCommitted, true)]
     [InlineData(IsolationLevel.ReadCommitted, false)]
     [InlineData(IsolationLevel.RepeatableRead, true)]
     [InlineData(IsolationLevel.RepeatableRead, false)]
-    public async Task An_assertion_waits_for_a_concurrent_writer_and_never_continues_with_stale_data(IsolationLevel isolation, bool isFirstUse)
+    public async Task AssertFence_waits_for_a_concurrent_writer_and_never_continues_with_stale_data(IsolationLevel isolation, bool isFirstUse)
     {
         if (!isFirstUse)
             await ShipAsync(new HeldLock(32, "orders/42"), "32", isolation);
@@ -105,7 +105,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_rolled_back_assertion_does_not_raise_the_floor()
+    public async Task A_rolled_back_AssertFence_call_does_not_raise_the_lowest_accepted_token()
     {
         await using (NpgsqlConnection connection = await Source.OpenConnectionAsync())
         await using (NpgsqlTransaction transaction = await connection.BeginTransactionAsync())
@@ -117,7 +117,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task A_rejected_assertion_aborts_the_transaction()
+    public async Task A_rejected_fencing_token_aborts_the_transaction()
     {
         await ShipAsync(new HeldLock(34, "orders/42"), "34");
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
@@ -130,10 +130,11 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// The floor is the lowest token that is still held, because several holders have permits at the same time.
+    /// Several holders can have permits at the same time. Each reports a token floor, which is the lowest token that
+    /// was still held when it was granted. The fence rejects tokens below the highest floor that it has seen.
     /// </summary>
     [Fact]
-    public async Task Concurrent_holders_can_write_until_the_floor_passes_their_token()
+    public async Task Concurrent_holders_can_write_until_a_newer_holder_reports_a_token_floor_above_their_token()
     {
         await AssertAsync("pool", token: 10, floor: 10);
         await AssertAsync("pool", token: 12, floor: 10);
@@ -174,7 +175,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task The_function_requires_an_explicit_execute_grant_and_ignores_the_search_path()
+    public async Task The_fence_function_requires_an_explicit_execute_grant_and_ignores_the_search_path()
     {
         await ExecuteAsync("CREATE ROLE fence_writer; GRANT USAGE ON SCHEMA coordinator TO fence_writer");
         try
@@ -202,7 +203,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Concurrent_and_repeated_installations_succeed_and_keep_the_recorded_floors()
+    public async Task Concurrent_and_repeated_installations_succeed_and_keep_the_recorded_tokens()
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         NpgsqlConnection[] starting = await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.OpenConnectionAsync().AsTask()));
@@ -225,11 +226,14 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(new HeldLock(33, "orders/42"), "33"));
     }
 
-    /// <summary>The next holder waits for the transaction to end, even if the client that started it is gone.</summary>
+    /// <summary>
+    /// The next lock holder has to wait until this transaction ends. The timeout and the keep-alives make PostgreSQL
+    /// end the transaction if its client hangs or disappears.
+    /// </summary>
     [Theory]
     [InlineData("0", "10min")]
     [InlineData("91500", "91500ms")]
-    public async Task An_assertion_sets_an_idle_timeout_and_TCP_keep_alives_for_its_transaction(string limit, string expected)
+    public async Task AssertFence_sets_an_idle_timeout_and_TCP_keep_alives_for_its_transaction(string limit, string expected)
     {
         await using NpgsqlDataSource source = NpgsqlDataSource.Create($"{ConnectionString};Options=-c idle_in_transaction_session_timeout={limit}");
         await using NpgsqlConnection connection = await source.OpenConnectionAsync();
@@ -269,7 +273,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Asserting_in_a_database_without_fences_explains_how_to_install_them()
+    public async Task AssertFence_in_a_database_without_fences_explains_how_to_install_them()
     {
         await ExecuteAsync("DROP SCHEMA coordinator CASCADE");
         InvalidOperationException missing = await Assert.ThrowsAsync<InvalidOperationException>(

@@ -35,7 +35,8 @@ public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server
     }
 
     /// <summary>
-    /// The holder can write until its client considers the permit lost. Only the floor decides in that case.
+    /// A holder that cannot reach the cluster can write until its client considers the permit lost. The fence then
+    /// compares its token only with the recorded token floor.
     /// </summary>
     [Fact]
     public async Task A_holder_that_cannot_reach_its_cluster_can_still_write_alongside_other_holders()

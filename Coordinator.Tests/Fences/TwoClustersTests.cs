@@ -39,7 +39,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task Permit_holders_leaders_and_readers_from_the_older_cluster_can_also_write()
+    public async Task Semaphore_election_and_read_lock_holders_from_the_older_cluster_can_also_write()
     {
         CoordinatorClient older = _older.CreateClient();
         CoordinatorClient newer = _newer.CreateClient();
@@ -105,7 +105,10 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         Assert.Equal("newer again", await StateAsync());
     }
 
-    /// <summary>Covers a database whose fences have not been upgraded by a user with the required permission.</summary>
+    /// <summary>
+    /// Covers a database that still has version 1 of the fence function, because no user with the required permission
+    /// has upgraded it.
+    /// </summary>
     [Fact]
     public async Task Holders_from_both_clusters_can_write_with_the_fence_function_of_an_earlier_release()
     {

@@ -84,7 +84,8 @@ internal sealed class Bystander : IAsyncDisposable
         long from = Stopwatch.GetTimestamp();
         await request();
         TimeSpan took = Stopwatch.GetElapsedTime(from);
-        // After a stall, the response can arrive before the next heartbeat detects the stall.
+        // Ignore the latency of a request during which the machine stalled. Also check the time of the last heartbeat,
+        // because the response can arrive before the heartbeat task detects the stall.
         if (Volatile.Read(ref _standstills) == standstills && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastBeat)) < Standstill)
             _times.Add(took);
     }

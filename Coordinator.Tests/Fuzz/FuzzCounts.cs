@@ -4,7 +4,7 @@ using Coordinator.Tests.Silo;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Counts the outcomes of the cases, to detect a run in which nothing succeeded or nothing was rejected.
+/// Counts the outcomes of the fuzz cases, to detect a run in which no request succeeded or no request was rejected.
 /// </summary>
 internal sealed class FuzzCounts
 {

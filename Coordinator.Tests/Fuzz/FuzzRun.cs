@@ -3,8 +3,8 @@ using Coordinator.Server.Http;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Runs a number of seeded cases on several concurrent clients. Each case depends only on the seed and its own number,
-/// so it can be replayed without the preceding cases.
+/// Runs seeded fuzz cases on several concurrent clients. Each case depends only on the seed and its own number, so it
+/// can be replayed without the preceding cases.
 /// </summary>
 internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes, int seed)
 {
@@ -20,7 +20,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
 
     public FuzzCounts Counts { get; } = new();
 
-    /// <summary>The findings, each with the command that replays it.</summary>
+    /// <summary>The failures that the fuzzer found, each with the command that replays it.</summary>
     public IReadOnlyList<string> Findings => _findings;
 
     public async Task RunAsync(int first, int count)
@@ -35,7 +35,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
         ]);
     }
 
-    /// <summary>Replays a single HTTP or wire case.</summary>
+    /// <summary>Replays a single fuzz case over HTTP or over the WebSocket protocol.</summary>
     public async Task ReplayAsync(int number, bool wire)
     {
         await target.RenewSessionsAsync();

@@ -7,8 +7,9 @@ using Coordinator.Tests.Silo;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// The server under test as the fuzzing clients see it: its address, a few live sessions to use in requests, and the
-/// bystander's session, which requests must never name.
+/// Describes the server under test to the fuzzing clients. It provides the server address and a few live sessions to
+/// use in requests. It also knows the session of the well-behaved <see cref="Bystander"/> client, which fuzzed requests
+/// must never name.
 /// </summary>
 internal sealed class FuzzTarget(Uri address, long sparedSession)
 {
@@ -21,7 +22,9 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
 
     public int Port => address.Port;
 
-    /// <summary>Returns whether a case, after mutation, avoids naming the bystander's session.</summary>
+    /// <summary>
+    /// Returns whether the text of a fuzz case is free of the session id of the <see cref="Bystander"/> client.
+    /// </summary>
     public bool Spares(string text) => sparedSession == 0 || !_spared.IsMatch(text);
 
     /// <summary>Creates new sessions, because fuzzed requests can end the existing ones.</summary>

@@ -21,8 +21,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
     private const int EverydayCases = 10_000;
     private const int EverydaySeed = 130_292;
 
-    // The allowance for additional database connections, which the server opens as peers are added and removed. Leaked
-    // client sockets would far exceed it.
+    // The number of additional sockets that the server may have open after the run, because it opens database
+    // connections as peers are added and removed. Leaked client sockets would far exceed this number.
     private const int DatabaseSocketsMax = 10;
     private const long GrowthBytesMax = 256L * 1024 * 1024;
     private static readonly TimeSpan P99Max = TimeSpan.FromSeconds(2);
@@ -72,7 +72,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
         Assert.InRange(after.Sockets, 0, before.Sockets + DatabaseSocketsMax);
         string errors = string.Join("\n", Errors(silo.Output));
         Assert.True(errors.Length == 0, errors);
-        // A fabricated index correctly raises the rollback alarm. No other critical event is allowed.
+        // A fuzzed request can claim to have seen a log index that does not exist, which correctly logs the rollback
+        // alarm (event 3024). No other critical event is allowed.
         Assert.DoesNotMatch(@"crit: [^\[]*\[(?!3024\])", silo.Output);
         AssertBothWays(run.Counts);
         await silo.StopAsync();

@@ -4,7 +4,7 @@ namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
 /// Acts as an operator while the fuzzing clients add and remove peers. It returns the group to three voters, so that
-/// the final resource usage is that of a group of three.
+/// the server's memory and socket usage can be compared before and after the run.
 /// </summary>
 internal sealed class GroupKeeper(CoordinatorClient client)
 {

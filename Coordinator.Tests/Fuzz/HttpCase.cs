@@ -33,7 +33,8 @@ internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnly
     public HttpCase Draw()
     {
         HttpRoute route = random.Pick(routes);
-        // Every leader change briefly delays all clients, so choose these routes rarely.
+        // Requests to the group routes can change the leader, which briefly delays all clients. Choose these routes
+        // less often.
         if (route.Template.StartsWith("/v1/groups", StringComparison.Ordinal) && !random.OneIn(5))
             route = random.Pick(routes);
         string method = Method(route);
@@ -41,7 +42,8 @@ internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnly
         bool framed = AddHost(head) & AddOddHeaders(head);
         byte[] body = method is "GET" or "HEAD" && !random.OneIn(20) ? [] : Body(route);
         bool stalls = random.OneIn(4000);
-        // The server's minimum data rate is an average, so a large initial burst would postpone the timeout.
+        // The server measures its minimum data rate as an average. Keep a stalled body short, because a large first
+        // part would postpone the timeout.
         if (stalls)
             body = body[..Math.Min(body.Length, 100)];
         framed &= AddBody(head, ref body, stalls);

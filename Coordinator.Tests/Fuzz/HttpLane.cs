@@ -4,11 +4,11 @@ using Coordinator.Tests.Silo;
 
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>A client that sends HTTP cases one at a time and checks the responses.</summary>
+/// <summary>A client that sends fuzzed HTTP requests one at a time and checks the responses.</summary>
 internal sealed class HttpLane(FuzzTarget target) : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    // Kestrel does not respond after the client has closed its sending side, so wait this long first.
+    // How long to wait for a response before the client closes its sending side. Kestrel does not respond after that.
     private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan WaitPatience = TimeSpan.FromMilliseconds(50);
 
@@ -54,7 +54,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
                 return false;
             }
             if (answer is null)
-                throw new FuzzFinding("The connection was closed without an answer.");
+                throw new FuzzFinding("The connection was closed without a response.");
             FuzzRules.Check(answer, sent.IsHead);
             counts.Count(answer);
             await sending;

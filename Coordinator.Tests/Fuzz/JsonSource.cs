@@ -7,8 +7,8 @@ using Google.Protobuf.Reflection;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Generates JSON bodies and query strings. A route uses the fields of the contract messages whose names resemble it
-/// most, so a new route automatically gets nearly valid bodies.
+/// Generates JSON bodies and query strings for HTTP routes. The fields come from the protobuf messages whose names best
+/// match the route, so a new route automatically gets nearly valid bodies.
 /// </summary>
 internal sealed class JsonSource(Random random, IReadOnlyList<long> sessions)
 {

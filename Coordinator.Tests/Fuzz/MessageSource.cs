@@ -64,7 +64,8 @@ internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
         _ => Number(field.Name),
     };
 
-    // Validation would reject nearly every request whose numbers are all random.
+    // Use plausible values for most numbers, because validation would reject nearly every request whose numbers are all
+    // random.
     private long Number(string field)
     {
         if (random.OneIn(4))

@@ -11,8 +11,11 @@ namespace Coordinator.Tests.Fuzz;
 /// The binary messages that the server must decode from the bytes, or <see langword="null"/> if the bytes are not valid
 /// WebSocket messages.
 /// </param>
-/// <param name="Fresh">Whether to use a new connection without a hello.</param>
-/// <param name="Reads">If <see langword="false"/>, responses stay unread until everything has been sent.</param>
+/// <param name="Fresh">Whether to use a new connection and skip the initial <c>Hello</c> frame.</param>
+/// <param name="Reads">
+/// Whether to read responses while sending. If <see langword="false"/>, responses stay unread until everything has been
+/// sent.
+/// </param>
 /// <param name="Leaves">Whether to reset the connection after everything has been sent.</param>
 internal sealed record WireCase(
     byte[] Sent, IReadOnlyList<byte[]>? Messages, bool Fresh = false, bool Reads = true, bool Leaves = false)
@@ -22,13 +25,18 @@ internal sealed record WireCase(
         + $"{Sent.Length} bytes: {Convert.ToHexString(Sent.AsSpan(0, Math.Min(Sent.Length, 500)))}";
 }
 
-/// <summary>Generates wire messages, and then violates the rules of frames, fragments and WebSockets.</summary>
+/// <summary>
+/// Generates messages of the client protocol, and then mutates them to violate the rules for frames, fragments and
+/// WebSocket messages.
+/// </summary>
 internal sealed class WireCaseSource(Random random, FuzzTarget target)
 {
     private readonly MessageSource _messages = new(random, target.Sessions);
 
-    /// <summary>Generates one case.</summary>
-    /// <param name="nextId">The first correlation id from which all ids are unused on the connection.</param>
+    /// <summary>Generates one fuzz case.</summary>
+    /// <param name="nextId">
+    /// The lowest correlation id that the case may use. Lower ids are already in use on the connection.
+    /// </param>
     public WireCase Draw(long nextId)
     {
         WireCase drawn = random.Next(100) switch
@@ -58,7 +66,8 @@ internal sealed class WireCaseSource(Random random, FuzzTarget target)
     private ClientFrame DrawFrame(long id)
     {
         ClientFrame frame = _messages.Draw<ClientFrame>();
-        // Every leader change briefly delays all clients, so send cluster changes rarely.
+        // A cluster request can change the leader, which briefly delays all clients. Replace most of these requests
+        // with a harmless describe request.
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster && !random.OneIn(10))
             frame.Cluster.Describe = new DescribeGroup();
         if (!random.OneIn(30))

@@ -6,13 +6,13 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// A client that sends cases one at a time to /v1/connect. Every request frame must get a response, or the connection
-/// must end with a failure that has an error code.
+/// A client that sends fuzz cases one at a time to the WebSocket endpoint /v1/connect. Every request frame must get a
+/// response, or the connection must end with a failure that has an error code.
 /// </summary>
 internal sealed class WireLane(FuzzTarget target) : IDisposable
 {
-    // The marker id is far from any generated id. The marker request is sent last, so its response proves that the
-    // server read everything before it.
+    // The base of the correlation id of the marker request, which is sent after each fuzz case. Its response proves
+    // that the server has read the whole case. The id is far from any generated id.
     private const long MarkerBase = 1L << 61;
     private static readonly Query MarkerQuery = new() { Serializable = true, GetConfig = new GetConfig { Key = "marker" } };
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -37,7 +37,8 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         HashSet<long> expected = Expected(sent, out bool spares);
         if (!spares)
         {
-            // The model decoder has consumed a case that is not sent, so discard the connection.
+            // The case names the bystander's session and is not sent. The local decoder has already consumed it and no
+            // longer matches the server's decoder, so discard the connection.
             Drop();
             return;
         }
@@ -94,7 +95,10 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         });
 
     /// <summary>Reads responses until all expected ones have arrived.</summary>
-    /// <returns><see langword="false"/> if the connection ended in a permitted way.</returns>
+    /// <returns>
+    /// <see langword="true"/> if the connection is still usable, or <see langword="false"/> if it ended in a permitted
+    /// way.
+    /// </returns>
     private async Task<bool> ReadAsync(HashSet<long> expected, bool understood)
     {
         using CancellationTokenSource deadline = new(understood ? Patience : BrokenPatience);
@@ -121,7 +125,8 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException) when (!understood)
         {
-            // The server is waiting for the rest of a frame, and consumed the marker as part of it.
+            // The server is still waiting for the rest of a malformed frame, and has consumed the marker request as
+            // part of that frame.
             return false;
         }
         catch (OperationCanceledException)

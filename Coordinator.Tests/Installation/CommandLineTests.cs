@@ -57,7 +57,7 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData("b.json", "--config", "a.json", "--CONFIG=b.json")]
     [InlineData(null, "--data", "--config", "--listen", "x")]
-    public void The_last_config_option_names_the_file(string? file, params string[] args) => Assert.Equal(file, CommandLine.FindConfigFile(args));
+    public void The_last_config_argument_determines_the_configuration_file(string? file, params string[] args) => Assert.Equal(file, CommandLine.FindConfigFile(args));
 
     [Theory]
     [InlineData(true, "--version")]

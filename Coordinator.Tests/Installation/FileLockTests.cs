@@ -9,7 +9,7 @@ public sealed class FileLockTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_file_lock_is_either_shared_by_many_or_held_exclusively_by_one()
+    public void A_file_lock_can_have_many_shared_holders_or_one_exclusive_holder()
     {
         string path = Path.Combine(_folder, "lock");
         using (FileStream alone = FileLock.TryTake(path)!)

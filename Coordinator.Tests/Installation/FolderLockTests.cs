@@ -36,7 +36,7 @@ public sealed class FolderLockTests : IDisposable
         Assert.Equal(ExitCode.Failed, refusal.ExitCode);
         Assert.Contains("No space left", refusal.Message, StringComparison.Ordinal);
 
-        // The failed attempt released the lock.
+        // Verify that the failed attempt did not leave the folder locked.
         File.Delete(holder);
         FolderLock.Take(_folder).Dispose();
     }

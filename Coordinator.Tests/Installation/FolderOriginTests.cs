@@ -21,7 +21,7 @@ public sealed class FolderOriginTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_copy_is_reported_once_and_a_moved_folder_is_not_a_copy()
+    public void A_copied_data_directory_is_reported_once_and_a_moved_one_is_not_reported()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -57,7 +57,7 @@ public sealed class FolderOriginTests : IDisposable
     }
 
     [Fact]
-    public void A_silo_that_joins_with_a_copied_folder_does_not_mistake_the_original_for_its_predecessor()
+    public void A_silo_with_a_copied_data_directory_does_not_treat_the_original_silo_as_its_own_previous_instance()
     {
         if (!OperatingSystem.IsLinux())
             return;

@@ -52,6 +52,6 @@ public sealed class PostmasterFileTests
     [InlineData("postgres: checkpointer ", false)]
     [InlineData("", false)]
     [InlineData("/usr/bin/postgres\0-D\0/var/lib/other", null)]
-    public void A_process_can_be_identified_as_the_server_from_its_command_line_alone(string commandLine, bool? isServer) =>
+    public void A_process_can_be_identified_as_the_PostgreSQL_server_from_its_command_line_alone(string commandLine, bool? isServer) =>
         Assert.Equal(isServer, Postmaster.IsNamedIn(commandLine, PostmasterFile.Parse(Complete)!));
 }

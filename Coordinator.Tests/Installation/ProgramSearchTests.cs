@@ -101,8 +101,8 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     /// <summary>
-    /// Waits until the program can be executed. Execution fails while a process that another test just forked still has
-    /// the inherited file handle open.
+    /// Waits until the program can be executed. Execution fails with "text file busy" while a process that another test
+    /// has just forked still holds an inherited write handle to the file.
     /// </summary>
     private static void WaitUntilItStarts(string program)
     {

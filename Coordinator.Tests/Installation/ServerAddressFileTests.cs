@@ -4,7 +4,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Tests.Installation;
 
 /// <summary>
-/// Tests the file that records the address of a data directory's private PostgreSQL. No server runs in these tests.
+/// Tests the file that records the address of a data directory's private PostgreSQL. These tests do not start
+/// PostgreSQL.
 /// </summary>
 public sealed class ServerAddressFileTests : IAsyncLifetime
 {
@@ -29,7 +30,7 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_server_that_is_in_use_in_another_container_is_not_taken_over()
+    public async Task A_PostgreSQL_server_that_is_in_use_in_another_container_is_not_taken_over()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -39,7 +40,7 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
         StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => ChooseAsync(isUsed: true));
         Assert.Equal(ExitCode.DataFolderInUse, refusal.ExitCode);
 
-        // The container is gone, and another container has mounted its volume.
+        // Simulate that the first container is gone and a new container has mounted its volume.
         Assert.Equal(_address, await ChooseAsync(isUsed: false));
         Assert.Equal(note, await File.ReadAllLinesAsync(Note));
         Assert.Equal(_address, await ChooseAsync(isUsed: true));

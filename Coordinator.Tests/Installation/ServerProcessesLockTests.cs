@@ -6,13 +6,13 @@ namespace Coordinator.Tests.Installation;
 public sealed class ServerProcessesLockTests
 {
     [Fact]
-    public async Task Server_processes_in_another_container_are_detected_until_the_last_one_exits()
+    public async Task PostgreSQL_processes_in_another_container_are_detected_until_the_last_one_exits()
     {
         if (!OperatingSystem.IsLinux())
             return;
         string folder = Directory.CreateTempSubdirectory("server-lock-").FullName;
         var processes = new ServerProcessesLock(folder);
-        // A process of an earlier server hangs, and the next server is started anyway.
+        // Simulate a hung process of an earlier PostgreSQL server that runs alongside a process of the next server.
         using Process first = Start(processes, folder, "first"), second = Start(processes, folder, "second");
         try
         {

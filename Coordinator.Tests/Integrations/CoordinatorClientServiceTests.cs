@@ -71,7 +71,8 @@ public sealed class CoordinatorClientServiceTests
 
         object? read = null;
         using IHost host = Build(
-            // Read and reset the value before validation, because its validity does not matter here.
+            // Capture the bound value and restore the default before validation runs, because the test value may not be
+            // valid.
             services => services.Configure<CoordinatorClientOptions>(options =>
             {
                 read = option.GetValue(options);
@@ -176,7 +177,7 @@ public sealed class CoordinatorClientServiceTests
     }
 
     [Fact]
-    public async Task An_application_at_its_open_request_limit_with_lock_waits_is_still_ready()
+    public async Task An_application_is_still_ready_when_lock_waits_fill_its_open_request_limit()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address), ("OpenRequestsMax", "1")]);

@@ -138,7 +138,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Startup_finds_the_last_valid_document_before_several_malformed_ones_despite_compacted_history()
+    public async Task Startup_finds_the_last_valid_JSON_value_in_the_key_history_even_after_a_compaction()
     {
         await Stored.PutAsync("slips/Greeting", "{0} item");
         await Stored.PutAsync("slips/Greeting", "{0} items");
@@ -165,7 +165,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task The_last_valid_document_is_found_without_a_quorum()
+    public async Task The_last_valid_JSON_value_of_a_key_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.Patience }))
@@ -193,7 +193,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_document_can_start_with_a_comment()
+    public async Task A_JSON_value_can_start_with_a_comment()
     {
         await Stored.PutAsync("comment/Shop", "// Of the shop.\n/* and more */ { \"Max\": 10 }");
         await Stored.PutAsync("comment/Path", "//server/share");
@@ -204,7 +204,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_list_replaces_an_earlier_list_and_an_item_key_changes_only_that_item()
+    public async Task A_JSON_array_replaces_a_whole_earlier_list_but_an_indexed_key_changes_only_one_item()
     {
         await PutJsonAsync("lists/Shop", """{"Limits":{"Sizes":["S","M","L"],"Colours":["red","green"]}}""");
         await PutJsonAsync("lists/Shop/Limits", """{"Sizes":["XL"],"Colours":[]}""");
@@ -223,7 +223,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Empty(ListOf("Shop:Limits:Colours"));
         Assert.Equal(["admin"], ListOf("Roles"));
         Assert.Null(configuration["Roles:1"]);
-        // This matches the behavior of other .NET configuration sources.
+        // An indexed key overrides only that item, as it does in other .NET configuration sources.
         Assert.Equal(["a", "y"], ListOf("Hosts"));
         Assert.Empty(ListOf("Empty"));
         Assert.Equal(["kept"], ListOf("Other"));
@@ -280,7 +280,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [Theory]
     [InlineData("Typo", "\"typo/\"")]
     [InlineData("typo:", "\"typo/\"")]
-    public async Task An_empty_prefix_logs_a_warning_that_suggests_similar_prefixes(string prefix, string nearby)
+    public async Task A_prefix_without_keys_logs_a_warning_that_suggests_similar_prefixes(string prefix, string nearby)
     {
         await Stored.PutAsync("typo/a", "1");
 
@@ -327,12 +327,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
 
-        // The original cluster returns and is accepted, although its revisions are lower.
+        // When the original cluster returns, the provider accepts its settings again, although its revisions are lower.
         Turn(group);
         await Stored.PutAsync("moved/a", "2");
         await UntilAsync(() => running["a"] == "2");
 
-        // A cluster that has all the settings is accepted as the successor.
+        // The provider also accepts a different cluster if that cluster has all the settings.
         await other.Client.Configuration.ImportAsync("moved", [new("a", "3"), new("b", "3")]);
         Turn(other);
         await UntilAsync(() => running["a"] == "3");
@@ -347,7 +347,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
     }
 
-    /// <summary>The only key that the cluster has from the backup was modified after the restore.</summary>
+    /// <summary>
+    /// The restored cluster has only one key in common with the previous cluster, and that key was modified after the
+    /// restore.
+    /// </summary>
     [Fact]
     public async Task A_cluster_that_has_a_key_of_the_previous_cluster_is_treated_as_restored_from_it()
     {
@@ -406,7 +409,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await UntilAsync(() => Record.Exception(() => shop.CurrentValue) is null);
         Assert.Equal(7, shop.CurrentValue.Items);
 
-        // The entry is in the application's own log, although configuration sources are not given a logger.
+        // The provider logs to the application's logger factory, although .NET does not pass a logger to configuration
+        // sources.
         Assert.Contains(_log.Lines, line => line.Id == 4320);
     }
 
@@ -504,7 +508,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Loaded_settings_survive_an_outage_and_are_reloaded_after_a_compacted_watch()
+    public async Task Settings_survive_an_outage_and_are_reloaded_if_the_missed_revisions_were_compacted()
     {
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("compacted/a", "1");
@@ -530,7 +534,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task An_application_starts_from_its_copy_file_while_the_cluster_is_unavailable()
+    public async Task An_application_starts_from_its_local_copy_of_the_settings_while_the_cluster_is_unavailable()
     {
         string copy = Path.Combine(_folder.FullName, "settings", "copy.json");
         await Stored.PutAsync("copied/a", "1");
@@ -555,7 +559,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task The_copy_file_is_preferred_over_an_outdated_server_without_a_quorum()
+    public async Task The_local_copy_of_the_settings_is_preferred_over_an_outdated_server_without_a_quorum()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo ahead = await FakeSilo.StartAsync();
@@ -581,7 +585,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task One_unresponsive_server_does_not_make_the_application_start_from_its_copy_file()
+    public async Task One_unresponsive_server_does_not_make_the_application_start_from_its_local_copy_of_the_settings()
     {
         using TcpListener off = new(IPAddress.Loopback, 0);
         off.Start();
@@ -589,7 +593,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("off/a", "0");
         Build("off", configure: options => options.CopyFile = copy).Dispose();
         bool isRead = false;
-        // All endpoints share three seconds, which is occasionally too short on a busy machine.
+        // Retry, because the provider has only three seconds to try all endpoints, which is occasionally too short on a
+        // busy machine.
         for (int i = 1; i <= 5 && !isRead; i++)
         {
             await Stored.PutAsync("off/a", $"{i}");
@@ -608,7 +613,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [InlineData("mine/", "theirs/", "is a copy of the settings under \"theirs/\"")]
     [InlineData("}]}", "", "is corrupt or is not a settings copy")]
     [InlineData("coordinator-settings-1", "coordinator-settings-9", "is not a settings copy in a format that this version supports")]
-    public async Task A_modified_copy_file_is_rejected_with_its_path(string written, string found, string message)
+    public async Task A_modified_local_copy_of_the_settings_is_rejected_and_the_error_names_its_path(string written, string found, string message)
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("mine/a", "value");

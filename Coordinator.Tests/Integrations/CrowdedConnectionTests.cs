@@ -10,14 +10,15 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
     private static readonly TimeSpan Patience = ServedGroup.Patience;
 
     [Fact]
-    public async Task Waiting_tasks_get_their_permits_and_locks_when_all_wait_slots_are_in_use()
+    public async Task Waiting_tasks_get_their_permits_and_locks_when_the_client_is_at_its_limit_of_waiting_requests()
     {
         await using CoordinatorClient client = new(group.Address);
         string[] names = ["imports/1", "imports/2"];
         SemaphoreHandle[] held = [.. await Task.WhenAll(names.Select(name => client.Semaphores.AcquireAsync(name, 1)))];
         Task<SemaphoreHandle>[] waiting = [.. Enumerable.Range(0, 1024).Select(i => client.Semaphores.AcquireAsync(names[i % 2], 1))];
         using CancellationTokenSource patience = new(Patience);
-        // Busy semaphores use half of the client's wait slots. Waits for locks fill the other half.
+        // Requests for contended semaphores can use only half of the client's limit of waiting requests. Requests for
+        // locks then use the other half.
         foreach (string name in names)
         {
             while ((await group.Client.Semaphores.DescribeAsync(name, patience.Token))?.Waiters.Count < waiting.Length / 4)

@@ -66,7 +66,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task During_a_migration_a_combined_lock_excludes_users_of_either_provider()
+    public async Task During_a_migration_a_lock_taken_from_both_providers_excludes_users_of_either_provider()
     {
         await using TestCluster cluster = new();
         await using TestCluster old = new();
@@ -121,7 +121,7 @@ public sealed class DistributedLockProviderTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Both_forms_of_acquiring_all_locks_make_progress_against_each_other(bool isOneClient)
+    public async Task Acquiring_several_locks_at_once_and_acquiring_them_one_by_one_do_not_starve_each_other(bool isOneClient)
     {
         await using TestCluster cluster = new();
         await using CoordinatorDistributedSynchronizationProvider atOnce = new(cluster.CreateClient("at once"));

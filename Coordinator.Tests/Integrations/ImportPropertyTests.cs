@@ -30,7 +30,8 @@ public sealed class ImportPropertyTests
             }
             catch (FormatException)
             {
-                // The file has two equivalent names, or a top-level name that is not a valid key.
+                // The generated file is invalid. It has two names for the same setting, or a top-level name that is not
+                // a valid key.
                 continue;
             }
             ImportOptions options = new() { DeletesOthers = random.Next(3) == 0 };

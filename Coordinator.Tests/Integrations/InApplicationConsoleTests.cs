@@ -15,7 +15,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests the console and the HTTP API in an application's pipeline, protected by the application's authorization.
+/// Tests the web console and the HTTP API when they are mapped into an application's ASP.NET Core pipeline and
+/// protected by its authorization.
 /// </summary>
 public sealed class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
 {

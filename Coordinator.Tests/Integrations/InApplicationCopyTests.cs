@@ -11,8 +11,9 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Instances whose database is copied, maintained or upgraded with PostgreSQL's own tools. Every instance starts with an
-/// empty data folder, so only the database can reveal what happened.
+/// Tests applications that host Coordinator when their database is copied, maintained or upgraded with PostgreSQL's own
+/// tools. Every application instance starts with an empty data folder, so it can detect a copy only from the database
+/// itself.
 /// </summary>
 public sealed class InApplicationCopyTests(PostgresServer server) : InApplicationTest(server)
 {
@@ -27,12 +28,12 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    public Task Tokens_do_not_repeat_after_pg_restore(InstanceConnections connections) => RestoreDumpAsync(connections);
+    public Task Fencing_tokens_do_not_repeat_after_pg_restore(InstanceConnections connections) => RestoreDumpAsync(connections);
 
     [Theory]
     [InlineData("coordinator*")]
     [InlineData("coordinator")]
-    public async Task Tokens_do_not_repeat_after_a_data_only_restore(string schemas)
+    public async Task Fencing_tokens_do_not_repeat_after_a_data_only_restore(string schemas)
     {
         IHost instance = await StartInstanceAsync();
         string dump = await Server.DumpAsync(Database, "--data-only", "--schema", schemas);
@@ -50,7 +51,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    public async Task Tokens_do_not_repeat_in_a_database_created_from_a_template()
+    public async Task Fencing_tokens_do_not_repeat_in_a_database_created_from_a_template()
     {
         await StopAsync(await StartInstanceAsync());
         await Server.ExecuteAsync($"CREATE DATABASE {Copy} TEMPLATE {Database}");
@@ -62,7 +63,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    public async Task Tokens_do_not_repeat_in_a_copy_made_after_a_start_with_TrustStorage()
+    public async Task Fencing_tokens_do_not_repeat_in_a_database_copied_after_a_start_with_TrustStorage()
     {
         await StopAsync(await StartInstanceAsync());
         await StopAsync(await StartInstanceAsync(trustStorage: true));
@@ -76,7 +77,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Tokens_do_not_repeat_on_a_logical_replica_that_lagged()
+    public async Task Fencing_tokens_do_not_repeat_on_a_logical_replica_that_lagged()
     {
         await Server.StopAsync();
         await Server.StartAsync("wal_level=logical", "wal_retrieve_retry_interval=50ms", "max_logical_replication_workers=6");
@@ -102,7 +103,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    public async Task Tokens_do_not_repeat_after_restoring_a_dump_of_an_earlier_version()
+    public async Task Fencing_tokens_do_not_repeat_after_restoring_a_dump_of_an_earlier_version()
     {
         IHost instance = await StartInstanceAsync();
         await RemoveOriginAsync();
@@ -116,19 +117,19 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_restored_database_recovers_only_once()
+    public async Task A_restored_database_triggers_data_loss_recovery_only_once()
     {
         await RestoreDumpAsync(InstanceConnections.ThroughDatabase);
         await AssertLeaseSurvivesAsync();
 
-        // Make the database look as if an earlier version had run on the copy.
+        // Make the restored database look as if an earlier Coordinator version had used it.
         await RemoveOriginAsync();
         await AssertLeaseSurvivesAsync();
     }
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Maintenance_restarts_and_transaction_id_wraparound_end_no_lease()
+    public async Task Leases_survive_database_maintenance_restarts_and_transaction_id_wraparound()
     {
         await using PostgresServer own = new();
         await own.InitializeAsync();
@@ -147,7 +148,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_instance_that_keeps_running_through_a_lossless_copy_makes_later_instances_accept_the_copy()
+    public async Task Leases_survive_a_database_copy_if_a_running_instance_saw_that_no_write_was_lost()
     {
         IHost instance = await StartInstanceAsync();
         await Of(instance).Leases.AcquireAsync(LeaseName, "first", Day, renews: false);
@@ -163,7 +164,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task After_pg_upgrade_a_released_lease_blocks_nothing_and_the_settings_history_is_kept()
+    public async Task After_pg_upgrade_a_released_lease_does_not_extend_the_grace_period_and_the_key_history_is_kept()
     {
         IHost instance = await StartInstanceAsync();
         ConfigRevision first = await Of(instance).Configuration.PutAsync("color", "green");
@@ -182,7 +183,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    public async Task After_a_restore_a_released_lease_counts_because_it_may_have_been_acquired_again()
+    public async Task After_a_restore_a_released_lease_extends_the_grace_period_because_it_may_have_been_acquired_again()
     {
         IHost instance = await StartInstanceAsync();
         await (await Of(instance).Leases.AcquireAsync(LeaseName, "first", Day, renews: false)).ReleaseAsync();
@@ -217,7 +218,8 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     private async Task RestoreDumpAsync(InstanceConnections connections)
     {
         IHost instance = await StartInstanceAsync(connections: connections);
-        // With the membership rows, the next instance would first wait for the stopped instance to be declared dead.
+        // Exclude the Orleans membership rows. Otherwise, the next instance would first wait for the stopped instance
+        // to be declared dead.
         string dump = await Server.DumpAsync(Database, "--exclude-table-data", "coordinator_orleans.(member|activation|instance_keeper)");
         long token = await TakeLeaseAndStopAsync(instance);
 
@@ -239,7 +241,10 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         await Server.ExecuteAsync($"ALTER DATABASE {Copy} RENAME TO {Database}");
     }
 
-    /// <summary>Removes the recorded origin of the rows, which earlier versions do not write.</summary>
+    /// <summary>
+    /// Deletes the record of which database the Coordinator rows were written in. Earlier versions do not write this
+    /// record.
+    /// </summary>
     private Task RemoveOriginAsync() => ExecuteAsync("DELETE FROM coordinator_orleans.peer_witness WHERE peer_id = 0");
 
     private async Task<long> TakeLeaseAndStopAsync(IHost instance)

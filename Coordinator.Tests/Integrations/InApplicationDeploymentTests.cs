@@ -8,7 +8,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests what an application logs while its instances are replaced.</summary>
+/// <summary>
+/// Tests what an application that hosts Coordinator logs during a rolling deployment of its instances.
+/// </summary>
 public sealed class InApplicationDeploymentTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Instances = 3;
@@ -76,7 +78,8 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     {
         private const int Connected = 4000;
 
-        // The warnings that a stalled machine can cause: a late heartbeat, a slow database and a slow start.
+        // The event ids of the warnings that a slow test machine can cause: a late heartbeat, a slow database and a
+        // slow start.
         private static readonly int[] OfSlowMachines = [3012, 3013, 3112, 4501, 4502];
         private int _connections;
 

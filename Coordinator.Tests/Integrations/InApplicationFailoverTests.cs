@@ -11,13 +11,16 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests instances whose database has lost acknowledged writes. No machine keeps a file that could reveal the loss.
+/// Tests applications that host Coordinator when their database has lost acknowledged writes. Every instance starts
+/// with an empty data folder, so no local file can reveal the loss.
 /// </summary>
 public sealed class InApplicationFailoverTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Renewed = 3049;
 
-    /// <summary>A timeout that outlasts the one-minute grace period for grants.</summary>
+    /// <summary>
+    /// A timeout that is longer than the one-minute grace period after data loss, during which no locks are granted.
+    /// </summary>
     private static readonly TimeSpan LongPatience = TimeSpan.FromMinutes(5);
 
     private int _folders;
@@ -111,7 +114,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost other = await StartAsync(through, logs, connections);
         Assert.Null(await Of(other).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(instance);
-        // The next instance that takes over the log must also know that no write was lost.
+        // The instance that takes over the Raft log from the stopped one must also conclude that no write was lost.
         await using LockHandle next = await Of(other).Locks.AcquireAsync("orders/42", Patience);
         Assert.False(logs.FirstAsync(Renewed).IsCompleted);
         await StopAsync(other);

@@ -11,7 +11,9 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests that the application's own client honors the secret keys and the checked prefixes.</summary>
+/// <summary>
+/// Tests that the client of an application that hosts Coordinator honors <c>SecretKeys</c> and <c>CheckedPrefixes</c>.
+/// </summary>
 public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string Key = "secrets/Shop/Password";
@@ -39,7 +41,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
     }
 
     [Fact]
-    public async Task An_instance_without_the_key_does_not_store_a_secret_as_plaintext()
+    public async Task An_instance_without_the_encryption_key_does_not_store_a_secret_as_plaintext()
     {
         IHost withKey = await StartAsync(BuilderWithSecretKey());
         HostApplicationBuilder builder = Builder();
@@ -57,7 +59,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
     }
 
     [Fact]
-    public async Task A_change_below_a_checked_prefix_is_validated()
+    public async Task A_write_to_a_key_under_CheckedPrefixes_is_validated_by_the_application()
     {
         HostApplicationBuilder builder = Builder();
         builder.Services.Configure<HttpInterfaceOptions>(options => options.CheckedPrefixes = ["app/"]);
@@ -69,7 +71,8 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
             await Task.Delay(20, timeout.Token);
 
         CoordinatorException rejection;
-        // On a busy machine, the instance may miss the deadline of the check, or the client may repeat the request.
+        // Retry on an inconclusive result. On a busy machine, the instance may not validate the change in time, or the
+        // client may resend the request.
         do
         {
             rejection = await Assert.ThrowsAnyAsync<CoordinatorException>(

@@ -19,7 +19,8 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests instances that authenticate to the database in the same way as the application's own data source.
+/// Tests that Coordinator, when hosted in an application, authenticates to the database in the same way as the
+/// application's own data source.
 /// </summary>
 public sealed class InApplicationLoginTests(PostgresServer server) : InApplicationTest(server)
 {
@@ -72,7 +73,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         configuration["ConnectionStrings:shop"] = With("second");
         await ExecuteAsync("ALTER ROLE again PASSWORD 'second'; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'again'");
 
-        // An instance without that option makes all other instances restart their silos.
+        // Start a second instance that does not use ThroughDatabase. This makes the first instance restart its silo.
         await StartAsync(With("second"));
         await logs.FirstAsync(4500).WaitAsync(Patience);
     }
@@ -93,9 +94,9 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task A_server_that_does_not_expose_its_WAL_position_is_supported()
+    public async Task A_PostgreSQL_server_that_does_not_expose_its_WAL_position_is_supported()
     {
-        // Simulates Aurora, which rejects these functions.
+        // Simulate Amazon Aurora, which rejects calls to the WAL position functions.
         await ExecuteAsync(
             $"""
             DROP ROLE IF EXISTS managed; CREATE ROLE managed LOGIN PASSWORD 'managed'; GRANT CREATE ON DATABASE {Database} TO managed;
@@ -136,7 +137,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task With_several_hosts_the_one_that_accepts_writes_is_used()
+    public async Task With_several_database_hosts_the_one_that_accepts_writes_is_used()
     {
         using TcpListener gone = new(IPAddress.Loopback, 0);
         gone.Start();
@@ -149,7 +150,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Certificates_are_presented_and_validated_as_the_application_data_source_does(bool isTrusted)
+    public async Task Database_connections_use_the_same_TLS_certificates_and_validation_as_the_application_data_source(bool isTrusted)
     {
         using SignedCertificate authority = SignedCertificate.Root(), other = SignedCertificate.Root("Other");
         using X509Certificate2 own = WithKey(authority.Silo("localhost")), shown = WithKey(authority.Silo("shop"));
@@ -180,7 +181,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     private static async Task<string?> AcceptAsync(TcpListener listener, X509Certificate2 own)
     {
         using TcpClient client = await listener.AcceptTcpClientAsync();
-        // Otherwise the driver's second attempt would wait for its timeout.
+        // Stop listening, so that Npgsql's second connection attempt fails immediately instead of waiting for its
+        // timeout.
         listener.Stop();
         NetworkStream plain = client.GetStream();
         byte[] request = new byte[8];
@@ -196,7 +198,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
                 ClientCertificateRequired = true,
                 RemoteCertificateValidationCallback = (_, shown, _, _) => shown is not null,
             });
-            // With TLS 1.3, the server finishes its handshake before the client has validated the server certificate.
+            // Wait for data from the client. With TLS 1.3, the server finishes its handshake before the client has
+            // validated the server certificate.
             return await tls.ReadAsync(request) > 0 ? tls.RemoteCertificate?.Subject : null;
         }
         catch (Exception e) when (e is IOException or System.Security.Authentication.AuthenticationException)

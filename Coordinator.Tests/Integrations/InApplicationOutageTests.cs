@@ -10,20 +10,23 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests instances whose database is temporarily unavailable.</summary>
+/// <summary>Tests applications that host Coordinator while their database is temporarily unavailable.</summary>
 public sealed class InApplicationOutageTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int DatabaseAway = 4501;
     private const int ServesAgain = 4504;
     private const int StopsWithout = 4505;
 
-    /// <summary>A limit that is below the host's shutdown timeout and far above what an instance needs.</summary>
+    /// <summary>
+    /// The maximum time that an instance may take to stop. It is below the host's shutdown timeout and far above the
+    /// normal shutdown time.
+    /// </summary>
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan HealthPatience = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task Every_instance_logs_a_database_outage_and_recovery_and_shutdown_does_not_wait_for_the_database()
+    public async Task A_database_outage_is_logged_by_every_instance_and_does_not_block_shutdown()
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
@@ -38,7 +41,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
         long asked = Stopwatch.GetTimestamp();
         HealthReport health = await stays.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
         Assert.Equal(HealthStatus.Unhealthy, health.Status);
-        // The check must not wait for a response from the cluster.
+        // The health check must fail immediately instead of waiting for a response from the cluster.
         Assert.True(Stopwatch.GetElapsedTime(asked) < HealthPatience);
         await StopAsync(stops).WaitAsync(StopMax);
         Assert.True(first.FirstAsync(StopsWithout).IsCompletedSuccessfully);

@@ -19,7 +19,8 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task An_instance_with_a_fixed_port_joins_after_its_start_failed()
     {
-        // The silo writes this file after it has opened its port.
+        // Make the start fail by creating a directory where the silo writes a file. The silo writes that file after it
+        // has opened its port.
         DirectoryInfo obstacle = Directory.CreateDirectory(Path.Combine(Folder, "silos", "2", "orleans.silo"));
 
         await AssertJoinsAfterFailureAsync(() =>
@@ -59,7 +60,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_instance_that_joined_after_the_restored_backup_rejoins()
+    public async Task An_instance_rejoins_when_the_database_is_restored_from_a_backup_taken_before_it_joined()
     {
         IHost first = await StartAsync();
         await PutAsync(first, "1");

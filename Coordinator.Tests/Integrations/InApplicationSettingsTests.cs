@@ -8,7 +8,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests application configuration that is stored by the application's own instances.</summary>
+/// <summary>
+/// Tests loading an application's configuration from the Coordinator cluster that the application itself hosts.
+/// </summary>
 public sealed class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
@@ -22,7 +24,8 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         await Of(running).Configuration.PutAsync("app/Shop/Currency", "EUR");
         await BecomesAsync(running, "EUR");
 
-        // A write that was just acknowledged is only in the log, not yet in a snapshot.
+        // The next instance must also see the write that was just acknowledged. That write is only in the log, not yet
+        // in a snapshot.
         HostApplicationBuilder next = Builder();
         next.Configuration.AddCoordinator("app/");
         Assert.Equal("EUR", next.Configuration["Shop:Currency"]);
@@ -33,7 +36,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Tables_without_a_cluster_are_treated_as_empty_settings()
+    public async Task A_database_with_tables_but_no_bootstrapped_cluster_yields_empty_settings()
     {
         await using (NpgsqlConnection connection = new(ConnectionString))
         {
@@ -46,7 +49,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Without_the_database_startup_fails_unless_there_is_a_copy_file()
+    public async Task Without_the_database_startup_fails_unless_there_is_a_local_copy_of_the_settings()
     {
         string copy = Path.Combine(Folder, "settings.json");
         IHost instance = await StartAsync();

@@ -36,7 +36,8 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         foreach (IHost instance in _instances.ToArray())
             await StopAsync(instance);
         await server.DropDatabaseAsync(Database);
-        // A silo that its instance did not wait for stops on its own and may still write its durability marker.
+        // Retry the deletion. An instance may have stopped without waiting for its silo, and that silo may still write
+        // files to the folder.
         using CancellationTokenSource patience = new(Patience);
         while (true)
         {

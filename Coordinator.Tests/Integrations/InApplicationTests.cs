@@ -16,7 +16,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests in-process application instances that depend on nothing but a database.</summary>
+/// <summary>Tests application instances that host Coordinator in their own process and need only a database.</summary>
 public sealed class InApplicationTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
@@ -59,7 +59,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Only_instances_whose_key_is_listed_in_the_database_are_accepted()
+    public async Task An_instance_is_trusted_only_while_its_TLS_key_is_listed_in_the_database()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -69,7 +69,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_probe_accepts_only_listed_instances_and_propagates_database_errors()
+    public async Task A_reachability_probe_accepts_only_instances_with_a_listed_key_and_propagates_database_errors()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -142,7 +142,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_database_emptied_and_bootstrapped_again_is_detected_by_an_instance_that_knew_the_old_cluster()
+    public async Task An_instance_detects_that_its_database_was_emptied_and_now_contains_a_different_cluster()
     {
         IHost known = await StartAsync();
         await Of(known).Configuration.PutAsync("a", "1");

@@ -11,13 +11,15 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests instances that can reach the database but not each other.</summary>
+/// <summary>
+/// Tests application instances that cannot connect to each other and therefore communicate through the database.
+/// </summary>
 public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int TakesPartThroughDatabase = 4507;
 
     [Fact]
-    public async Task One_instance_with_ThroughDatabase_switches_all_instances_without_losing_a_lock()
+    public async Task One_instance_with_ThroughDatabase_switches_all_instances_to_that_mode_without_losing_a_lock()
     {
         using NotedLogs first = new(), second = new();
         IHost holds = await StartAsync(first, InstanceConnections.Direct);
@@ -47,7 +49,8 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         Task<ConfigUpdate> changed = Of(wants).Configuration.WatchAsync("a", new WatchOptions { FromRevision = put.Revision + 1 }, patience.Token)
             .FirstAsync(patience.Token).AsTask();
 
-        // To the other instances, this looks as if the primary's process was killed.
+        // Cut the primary instance off from the database. To the other instances, this looks as if its process was
+        // killed.
         await database.DisposeAsync();
         await PutAsync(holds, "2");
         Assert.Equal("2", (await changed).Changes.Single().Entry?.GetString());
@@ -100,7 +103,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back()
+    public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back_to_direct_connections()
     {
         IHost first = await StartAsync(null, InstanceConnections.ThroughDatabase), second = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await using LockHandle held = await Of(second).Locks.AcquireAsync("orders", Patience);
@@ -114,7 +117,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
-    public async Task Messages_are_delivered_in_order_even_without_a_notification()
+    public async Task Messages_in_the_message_table_are_delivered_in_order_even_without_a_PostgreSQL_notification()
     {
         InstanceDatabase database = InstanceDatabase.Of(new InstanceOptions { ConnectionString = ConnectionString });
         await using (NpgsqlDataSource tables = database.OpenTables())
@@ -151,7 +154,8 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await using MessageTable paused = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
         using CancellationTokenSource patience = new(Patience);
         MessageSocket socket = paused.Connect(here.Address);
-        // The first message of the conversation was removed long ago.
+        // Send messages 7 and 8 without the earlier ones. To the receiver, this looks like a conversation that ended
+        // long ago.
         await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(patience.Token);
         Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(new byte[8], patience.Token)).MessageType);
         Assert.Equal(WebSocketState.CloseReceived, socket.State);

@@ -15,7 +15,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
 {
     private static readonly TimeSpan Patience = ServedGroup.Patience;
 
-    // The TTL is so long that a leader change proves an explicit release and not an expiry.
+    // The session TTL is so long that no session expires during a test. A leader change therefore proves that
+    // leadership was released explicitly.
     private static readonly TimeSpan LongTtl = TimeSpan.FromMinutes(10);
 
     [Fact]
@@ -72,7 +73,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         bool wasValid = true;
         WorkerScript second = new()
         {
-            // A thread cancels the token and may be late. HostedClientTests checks the exact order on virtual time.
+            // A background thread cancels the old leader's token and may be late, so wait for the cancellation.
+            // HostedClientTests checks the exact order on virtual time.
             Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(Patience),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
@@ -162,7 +164,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_service_that_returns_does_not_run_again_on_its_instance()
+    public async Task A_leader_service_that_returns_normally_does_not_run_again_on_that_instance()
     {
         WorkerScript first = new((_, _) => Task.CompletedTask);
         WorkerScript second = new();
@@ -179,11 +181,11 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_service_is_canceled_on_loss_even_while_its_own_LostToken_callback_blocks()
+    public async Task A_leader_service_is_canceled_when_leadership_is_lost_even_if_its_LostToken_callback_blocks()
     {
         using ManualResetEventSlim gate = new();
-        // Register before the test learns of the term. Registering on an already canceled token would block the service
-        // itself.
+        // Register the blocking callback before the test can revoke the leadership. On an already canceled token,
+        // Register would run the callback inline and block the service itself.
         WorkerScript script = new() { Begun = term => term.Leadership.LostToken.Register(gate.Wait) };
         using IHost host = await StartAsync("blocked", script);
         Term led = await script.NextAsync();
@@ -286,7 +288,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_service_that_blocks_in_its_cancellation_callback_does_not_delay_the_others(bool isApplicationStopped)
+    public async Task A_leader_service_that_blocks_in_its_cancellation_callback_does_not_delay_other_leader_services(bool isApplicationStopped)
     {
         using CountdownEvent told = new(2);
         ConcurrentQueue<bool> together = [];

@@ -24,7 +24,7 @@ public sealed class OrleansProviderOptionsTests
     private const string Elsewhere = "http://127.0.0.1:2";
 
     [Fact]
-    public async Task Client_options_set_by_one_provider_apply_to_all_providers()
+    public async Task Client_options_set_by_one_Orleans_provider_apply_to_all_Coordinator_providers()
     {
         await using OrleansHost host = Build(
             silo => silo.UseCoordinatorReminderService().UseCoordinatorClustering(options => options.Client.SessionTtl = TimeSpan.FromSeconds(20)),
@@ -111,7 +111,7 @@ public sealed class OrleansProviderOptionsTests
     }
 
     [Fact]
-    public async Task Keys_stay_within_the_length_limit_for_any_names_with_the_longest_prefix()
+    public async Task Grain_directory_keys_stay_within_the_length_limit_for_very_long_names_and_the_longest_prefix()
     {
         string longest = new('ß', 2000);
         await using OrleansHost host = Build(silo =>

@@ -24,7 +24,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
 
         Assert.True(await second.Get<IClusterMembershipService>().TryKill(dead).WaitAsync(Patience));
 
-        // The dead silo still responds in this process until the others learn its status.
+        // The dead silo keeps running in this process and still responds. Wait until the second silo sees it as dead.
         await UntilAsync(() => Task.FromResult(second.Members.GetSiloStatus(dead) == SiloStatus.Dead));
         IWhereaboutsGrain moved = second.Grains.GetGrain<IWhereaboutsGrain>("a");
         await UntilAsync(async () => second.Address.Equals(await moved.WhereAsync().WaitAsync(Patience)));
@@ -55,7 +55,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
         relay.Target = null;
         relay.Cut();
 
-        // Meanwhile, a second silo joins through the address that is still reachable.
+        // While the first silo is cut off from Coordinator, a second silo joins through Coordinator's direct address.
         await using OrleansApplication second = await OrleansApplication.StartSiloAsync(group.Address, "island");
         Assert.Equal(first.Address, await grain.WhereAsync().WaitAsync(Patience));
         Assert.Equal(first.Address, await second.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(Patience));

@@ -65,12 +65,12 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
         MembershipTableData after = await table.ReadAllAsync(default);
         Assert.Equal((before.Version, before.Members[0].Item2), (after.Version, after.Members[0].Item2));
         Assert.Equal(entry.ToFullString(), Assert.Single(after.Members).Item1.ToFullString());
-        // The table version, the row and its IAmAlive key.
+        // Expect three keys: the table version, the membership row and the row's IAmAlive time.
         Assert.Equal(3, await CountAsync("shop/clusters/green/"));
     }
 
     [Fact]
-    public async Task Cleanup_removes_only_dead_silos_whose_last_IAmAlive_and_last_vote_are_old()
+    public async Task Cleanup_removes_only_dead_silos_whose_last_IAmAlive_time_and_last_suspicion_are_old()
     {
         IMembershipTable table = Table("shop", "red");
         SiloStatus[] all = Enum.GetValues<SiloStatus>();
@@ -95,7 +95,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
         Assert.Equal(justDeclared.SiloAddress, Assert.Single(left, entry => entry.Status == SiloStatus.Dead).SiloAddress);
         await table.CleanupDefunctSiloEntriesAsync(Noon.AddDays(1), default);
         Assert.Equal(all.Length - 1, (await table.ReadAllAsync(default)).Members.Count);
-        // The table version, plus a row and an IAmAlive key for each silo.
+        // Expect one key for the table version, and two keys (the row and its IAmAlive time) for each remaining silo.
         Assert.Equal(1 + (2 * (all.Length - 1)), await CountAsync("shop/clusters/red/"));
     }
 
@@ -122,7 +122,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     public async Task Reminders_are_read_by_hash_ranges_that_can_wrap_around()
     {
         IReminderTable table = Build("ring", "blue").GetRequiredService<IReminderTable>();
-        // More reminders than fit on one page.
+        // Create more reminders than a single list request returns.
         GrainId[] grains = [.. Enumerable.Range(0, 1200).Select(i => GrainId.Create("clock", $"{i}/Ä"))];
         ParallelOptions some = new() { MaxDegreeOfParallelism = 200 };
         await Parallel.ForEachAsync(grains, some, async (grain, token) => await table.UpsertRow(Reminder(grain, "/"), token));
@@ -160,7 +160,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_registration_is_replaced_only_by_one_that_names_it_as_the_previous_address()
+    public async Task A_grain_registration_is_replaced_only_by_one_that_names_it_as_the_previous_address()
     {
         IGrainDirectory directory = Directory("moves");
         GrainAddress first = Address("a/b", 1), second = Address("a/b", 2), third = Address("a/b", 1);
@@ -191,7 +191,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
 
         Assert.Equal(moved, await directory.Lookup(moved.GrainId));
         Assert.Equal(other, await directory.Lookup(other.GrainId));
-        // Each registration has two keys.
+        // Two grain registrations remain, and each is stored as two keys.
         Assert.Equal(4, await CountAsync("deaths/"));
     }
 

@@ -11,8 +11,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A complete in-process group on a real PostgreSQL, served on a loopback port. The tests of a class share it, so each
-/// test uses its own names.
+/// A test fixture that runs a complete Raft group in this process on a real PostgreSQL and serves it on a loopback
+/// port. The tests of a class share the fixture, so each test must use its own keys and lock names.
 /// </summary>
 public sealed class ServedGroup : IAsyncLifetime
 {
@@ -50,7 +50,9 @@ public sealed class ServedGroup : IAsyncLifetime
         await _server.DisposeAsync();
     }
 
-    /// <summary>Serves the same group through the interfaces of an additional server.</summary>
+    /// <summary>
+    /// Starts an additional HTTP and WebSocket server for the same group, optionally with different options.
+    /// </summary>
     internal Task<HttpTestSilo> ServeAsync(Action<HttpInterfaceOptions>? configure = null) =>
         HttpTestSilo.StartAsync([_silo![0].Gateway], configure, clusterId: _silo.ClusterId.ToString());
 

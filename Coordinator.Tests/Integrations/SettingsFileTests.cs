@@ -51,7 +51,7 @@ public sealed class SettingsFileTests
             new("Shop:Sizes", """["S","M"]""", IsJson: true),
             new("Shop:Empty", "{}", IsJson: true),
             new("Logging:LogLevel:Default", "Warning"),
-            // Split into keys, these names would denote different settings.
+            // This object stays one JSON value, because its property names contain the key separators "/" and "__".
             new("Paths", """{"/api":"v1","b__c":2}""", IsJson: true),
         ],
         SettingsFile.Parse(Encode(AppSettings, encoding), "appsettings.json"));
@@ -109,7 +109,7 @@ public sealed class SettingsFileTests
     [InlineData("set Folder=\"C:\\new\"", "C:\\new")]
     [InlineData("set Folder=reset; then set it", "reset; then set it")]
     [InlineData("export Folder=\"C:\\\\new\\n\"", "C:\\new\n")]
-    public void A_backslash_follows_the_escaping_rules_of_the_script_shell(string text, string value) =>
+    public void A_backslash_follows_the_escaping_rules_of_the_shell_that_the_script_is_written_for(string text, string value) =>
         Assert.Equal([new("Folder", value)], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]

@@ -14,8 +14,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests settings rollouts. The affected instances validate a rollout, labeled instances get it first, and it is
-/// dropped if it makes them unhealthy.
+/// Tests settings rollouts. The affected application instances validate a rollout first. It then goes to the instances
+/// with a given label (the canaries), and it is dropped if it makes them unhealthy.
 /// </summary>
 public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
 {
@@ -62,7 +62,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_rollout_applies_only_to_its_label_until_published_and_dropping_it_restores_the_old_values()
+    public async Task A_rollout_reaches_only_labeled_instances_until_it_is_published_and_dropping_it_restores_old_values()
     {
         await Stored.PutAsync("first/Shop/Items", "5");
         await Stored.PutAsync("first/Shop/Name", "old");
@@ -76,7 +76,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await using (ShopApplication later = await StartAsync("first", "eu, canary"))
         {
             Assert.Equal(6, later.Shop.Items);
-            // Wait for adoption. If an instance stops during its trial and its goodbye is lost, the rollout is dropped.
+            // Wait until both canaries have adopted the rollout. If one stopped before that and the cluster missed its
+            // shutdown notice, the rollout would be dropped.
             await UntilAsync(async () => (await Stored.FindInstancesAsync("first")).Where(same => same.Releases.Count == 1).Sum(same => same.Count) == 2);
             await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
         }
@@ -85,7 +86,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await release.PublishAsync();
         await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
         await UntilAsync(() => other.Shop.Items == 6 && canary.Shop.Items == 6);
-        // The canary never reverted to the old value in between.
+        // Once the canary had the new value, it never reverted to the old one, not even while the rollout was being
+        // published.
         Assert.DoesNotContain(5, canary.Seen.SkipWhile(items => items == 5));
 
         await Stored.PutAsync("first/Shop/Name", "somebody's");
@@ -135,7 +137,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         IConfigurationRoot settings = await ConfigureAsync("early", "canary");
         using var ending = (IDisposable)settings;
         using ManualResetEventSlim mayGoOn = new();
-        // While this change callback blocks, the settings watch stalls for a second.
+        // Block the change callback, so that the provider falls behind in processing settings changes.
         using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(Patience), null);
         await Stored.PutAsync("early/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
@@ -220,7 +222,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_never_applies_an_unchecked_rollout_that_it_cannot_bind()
+    public async Task A_canary_never_applies_a_rollout_that_skipped_validation_and_cannot_be_bound_to_its_options()
     {
         await Stored.PutAsync("blind/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("blind", "canary");
@@ -302,7 +304,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_plain_put_below_a_checked_prefix_is_validated()
+    public async Task A_direct_write_to_a_key_under_CheckedPrefixes_is_validated_by_the_instances()
     {
         await Stored.PutAsync("plain/Shop/Items", "5");
         await using ShopApplication application = await StartAsync("plain", max: 10);
@@ -320,7 +322,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         Assert.Null(await PutAsync("9"));
         await UntilAsync(() => application.Shop.Items == 9);
-        // No instance uses this prefix, so the put is not validated.
+        // This key is not under a checked prefix, so the write is not validated.
         await client.Configuration.PutAsync("other/Shop/Items", "11");
 
         // Retry if the instance did not respond within the server's two-second limit.
@@ -341,7 +343,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await client.Configuration.ReleaseAsync("vault/", [new("Password", "swordfish")], "canary", new ReleaseOptions { WithoutCheck = true });
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
-        // Read through a server without the key, which sees the value as it is stored.
+        // A server without the encryption key cannot read the rollout, which proves that it is stored encrypted.
         Assert.Contains("cannot be decrypted", (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
     }
 
@@ -382,7 +384,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
             await UntilAsync(async () => (await Stored.FindInstancesAsync("away")).Any(same => same.Releases.Count == 1));
         }
 
-        // Both instances start on the same machine with the same copy file.
+        // Start a canary and an unlabeled instance from the same local copy of the settings. Only the canary must get
+        // the rollout.
         await using ShopApplication again = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", "canary", copy: copy);
         await using ShopApplication other = await ShopApplication.StartAsync("away", "http://127.0.0.1:1", copy: copy);
 
@@ -407,8 +410,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         .AddCoordinator(prefix, options => options.StartTimeout = Patience).Build());
 
     /// <summary>
-    /// Starts an application and waits until the cluster knows it, because a rollout waits only briefly for unknown
-    /// instances.
+    /// Starts an application instance and waits until it has reported to the cluster. Otherwise, a rollout could be
+    /// validated without that instance.
     /// </summary>
     private async Task<ShopApplication> StartAsync(
         string prefix, string? labels = null, int max = 100, string? copy = null, string? address = null, int fatal = 0)

@@ -124,12 +124,15 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         Assert.Empty(settings.GetSection("FeatureManagement:Rollout").GetChildren());
     }
 
-    /// <summary>Filters have no effect while the feature also has the plain value "true".</summary>
+    /// <summary>
+    /// The filters of a feature flag have no effect while the flag also has the plain value "true", so the import must
+    /// remove that value.
+    /// </summary>
     [Theory]
     [InlineData("Management/Beta", "true", false)]
     [InlineData("Management/Beta", "true", true)]
     [InlineData("Management", """{"Beta":true,"Old":true}""", false)]
-    public async Task Importing_filters_for_a_feature_removes_its_unconditional_true(string key, string value, bool isLater)
+    public async Task Importing_filters_for_a_feature_flag_removes_its_plain_true_value(string key, string value, bool isLater)
     {
         string prefix = $"conditions{key.Length}{isLater}/";
         byte[] file = """{ "Management": { "Beta": { "EnabledFor": [{ "Name": "Percentage" }] } } }"""u8.ToArray();

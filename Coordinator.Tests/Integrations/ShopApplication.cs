@@ -10,8 +10,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A typical application that follows its settings. It has validated options, and a health check that fails when the
-/// item count is 13.
+/// A sample application that reloads its settings from Coordinator. It has validated options, and a health check that
+/// fails when the item count is 13.
 /// </summary>
 internal sealed class ShopApplication : IAsyncDisposable
 {

@@ -3,8 +3,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// A direct implementation of the definition of linearizability, for small histories. It tries every order that
-/// respects real time, without caching or pruning, and shares only the model with the checker.
+/// A brute-force linearizability check for small histories, used as a reference for the real checker. It tries every
+/// order of operations that respects real time, without caching or pruning.
 /// </summary>
 internal static class BruteForce
 {
@@ -15,7 +15,8 @@ internal static class BruteForce
         Extends(model, model.Initial, operations);
 
     /// <summary>
-    /// Returns whether an order satisfies the model and real time, and omits only operations with unknown outcomes.
+    /// Returns whether <paramref name="order"/> is a valid linearization. It must satisfy the model, respect real time
+    /// and omit only operations with unknown outcomes.
     /// </summary>
     public static bool IsWitness<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations,

@@ -121,7 +121,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_read_only_branch_can_report_a_revision_created_by_other_keys()
+    public void A_read_only_transaction_can_report_a_revision_created_by_writes_to_other_keys()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         var look = new ConfigInput.Transact("k", new ConfigExpectation.VersionIs(1), new ConfigAction.Get(), Else: null);
@@ -132,7 +132,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_with_an_unknown_outcome_uses_a_version_and_a_read_reveals_its_revision()
+    public void A_put_with_an_unknown_outcome_can_consume_a_version_and_a_later_read_reveals_its_revision()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
@@ -169,7 +169,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_read_of_a_unique_value_resolves_its_put_and_keeps_the_search_short()
+    public void Reading_a_unique_value_identifies_the_put_that_wrote_it_and_keeps_the_search_short()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         for (int i = 0; i < 40; i++)

@@ -19,8 +19,8 @@ public sealed class LinearizedSetTests
             Dictionary<string, LinearizedSet.Fingerprint> fingerprints = [];
             for (int i = 0; i < 3_000; i++)
             {
-                // Usually pick an element near the boundary of the set, as the search does, so that whole words fill
-                // and empty.
+                // Usually pick an element near the end of the set, as the linearizability search does. Whole words of
+                // the bit set then fill up and become empty again.
                 int at = random.Next(20) == 0 ? random.Next(Known + Unknown)
                     : Math.Clamp(model.Count + random.Next(-3, 3), 0, Known + Unknown - 1);
                 Candidate candidate = at < Known ? new(false, at) : new(true, at - Known);

@@ -92,7 +92,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void An_acquire_of_unknown_outcome_may_hold_the_lock_and_uses_up_a_token()
+    public void An_acquire_request_with_an_unknown_outcome_may_hold_the_lock_and_consume_a_token()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.GiveUp(recorder.Invoke(2, Acquire(2)));
@@ -105,7 +105,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_token_not_above_that_of_a_grant_without_a_response_is_a_violation()
+    public void A_token_that_leaves_no_room_for_an_earlier_unacknowledged_grant_is_a_violation()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.GiveUp(recorder.Invoke(2, Acquire(2)));
@@ -140,7 +140,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_withdrawal_releases_the_grant_of_its_own_request()
+    public void Withdrawing_an_acquire_request_releases_the_lock_that_it_was_granted()
     {
         Run(new LockInput.Acquire("l", 1, Request: 3), new LockOutput.Granted(4));
         Run(new LockInput.Withdraw("l", 1, Request: 3), new LockOutput.Released(4));
@@ -149,7 +149,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_withdrawal_of_another_request_of_the_session_does_not_allow_a_second_grant()
+    public void Withdrawing_a_different_request_of_the_same_session_does_not_allow_a_second_grant()
     {
         recorder.GiveUp(recorder.Invoke(1, new LockInput.Withdraw("l", 1, Request: 3)));
         Run(new LockInput.Acquire("l", 1, Request: 4), new LockOutput.Granted(4));
@@ -170,7 +170,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void An_observed_holder_resolves_its_acquire_without_a_response_and_keeps_the_search_short()
+    public void Observing_a_holder_identifies_its_unacknowledged_acquire_request_and_keeps_the_search_short()
     {
         int[] unheard = [.. Enumerable.Range(10, 40).Select(session => recorder.Invoke(0, Acquire(session)))];
         Run(Look, new LockOutput.Holder(30, 7));

@@ -4,7 +4,10 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>Tests the checker against Porcupine's public histories, whose verdicts are known.</summary>
+/// <summary>
+/// Tests the linearizability checker against the published histories of the Porcupine checker, whose verdicts are
+/// known.
+/// </summary>
 public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 {
     private const string Folder = "porcupine";

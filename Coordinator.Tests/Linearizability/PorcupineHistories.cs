@@ -9,15 +9,16 @@ using RegisterEvent = Coordinator.Simulation.Linearizability.HistoryEvent<
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// Reads Porcupine's public histories. Invariant: an unrecognized line is an error, so that no operation is dropped. A
-/// process runs one operation at a time. After an operation with an unknown outcome, its number stands for a new
-/// process.
+/// Reads the published histories of the Porcupine checker. An unrecognized line is an error, so that no operation is
+/// dropped. Each client process in a history runs one operation at a time. After an operation with an unknown outcome,
+/// the same process number denotes a new process.
 /// </summary>
 internal static partial class PorcupineHistories
 {
     /// <summary>
-    /// Reads lines of the form "INFO jepsen.util - process, type, operation, value". A failed operation had no effect,
-    /// a failed compare-and-set found a different value, and :info is a timeout with an unknown outcome.
+    /// Reads lines of the form "INFO jepsen.util - process, type, operation, value". The type <c>:fail</c> means that
+    /// the operation had no effect or, for a compare-and-set, that it found a different value. The type <c>:info</c>
+    /// means a timeout with an unknown outcome.
     /// </summary>
     public static List<RegisterEvent> ReadEtcd(string path)
     {

@@ -23,7 +23,7 @@ internal sealed class TrueConfig(Random random)
 
     public ConfigOutput Apply(ConfigInput input)
     {
-        // Other keys of the group change too.
+        // Simulate writes to other keys of the group, which also advance the revision.
         groupRevision += random.Next(2);
         return input switch
         {
@@ -46,7 +46,8 @@ internal sealed class TrueConfig(Random random)
             ConfigAction.Get => Read(),
             _ => null,
         };
-        // Sometimes omit the step result, as the response to a retry does.
+        // Sometimes omit the result of the transaction step, as the server does when it responds to a retried
+        // transaction.
         return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : told);
     }
 

@@ -26,8 +26,8 @@ internal sealed class TrueLock(Random random)
     {
         switch (input)
         {
-            // The real service returns an error code that the model does not have. The history treats it as if the lock
-            // were held by another session.
+            // For a session that has ended, the real service returns an error code that the model does not have. Record
+            // NotAcquired instead, as if another session held the lock.
             case LockInput.Acquire acquire when ended.Contains(acquire.Session):
                 return new LockOutput.NotAcquired();
             case LockInput.Acquire acquire when holder is null:

@@ -37,8 +37,8 @@ public sealed class EnvelopeCodecTests
             foreach ((string path, string value) in EnvelopeSource.Describe(envelope))
                 (values.TryGetValue(path, out HashSet<string>? seen) ? seen : values[path] = []).Add(value);
         }
-        // These paths are constant. A missing snapshot or storage response is always null, only local storage messages
-        // have responses, and only the sender uses IsProvisional.
+        // Only these fields are allowed to be constant. An absent Snapshot or StorageAnswer is always null. Only local
+        // storage messages have Responses. IsProvisional is used only by the sender and is not transmitted.
         Assert.Equal([".Message.Snapshot", ".Message.Responses.Count", ".IsProvisional", ".StorageAnswer"], values.Where(field => field.Value.Count == 1)
             .Select(field => field.Key).Where(path => !path.EndsWith(".IsEmpty", StringComparison.Ordinal)));
     }

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>An impostor that listens at a silo's address.</summary>
+/// <summary>A fake server that listens at a silo's link address and runs a handshake that the test supplies.</summary>
 internal sealed class FakeListener : IAsyncDisposable
 {
     private readonly WebApplication _app;

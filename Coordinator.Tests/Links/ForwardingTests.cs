@@ -32,7 +32,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_watch_streams_responses_until_its_caller_leaves_and_the_other_silo_is_notified()
+    public async Task A_forwarded_watch_streams_responses_until_its_caller_stops_and_the_other_silo_is_then_notified()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource left = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -144,7 +144,8 @@ public sealed class ForwardingTests
         Task<ForwardedAnswer> first = a.Links.AskAsync("b", Request, leaving.Token);
         Task<ForwardedAnswer> second = a.Links.AskAsync("b", Request, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", Request, CancellationToken.None)).Failure.Code);
-        // Waiting requests have a separate limit, so that neither kind blocks the other.
+        // Requests that wait for a lock have a separate limit, so that waiting requests and ordinary requests do not
+        // block each other.
         ForwardedRequest acquire = new() { Command = new Command { AcquireLock = new AcquireLock { WaitUs = -1 } } };
         Task<ForwardedAnswer> waiting = a.Links.AskAsync("b", acquire, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", acquire, CancellationToken.None)).Failure.Code);

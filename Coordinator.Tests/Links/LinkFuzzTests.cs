@@ -25,7 +25,8 @@ public sealed class LinkFuzzTests
             await stranger.SendBytesAsync(
                 Garbage(random, hello), isText ? WebSocketMessageType.Text : WebSocketMessageType.Binary);
             (LinkFrame? answer, _) = await stranger.ReceiveAsync();
-            // A change within the caller's own challenge is harmless. Invalid text closes the WebSocket itself.
+            // The listener must reject the input, with two exceptions. A flipped bit in the caller's random challenge
+            // still gives a valid hello. A text message with invalid UTF-8 closes the WebSocket without a response.
             Assert.True(answer?.Verdict is { Refusal: not LinkRefusal.Accepted } || answer?.Challenge is not null
                 || (isText && answer is null), $"{i}: {answer}");
         }
@@ -39,7 +40,8 @@ public sealed class LinkFuzzTests
     public async Task Bytes_corrupted_in_transit_never_become_a_message()
     {
         await using LinkedCluster cluster = new("a", "b");
-        // A message with a corrupted length never completes, so use a short timeout.
+        // If a length field is corrupted, the receiver waits for data that never arrives. Use a short timeout so that
+        // the link is reopened quickly.
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
         Random random = new(2);
         int changed = 0;

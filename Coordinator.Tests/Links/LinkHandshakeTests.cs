@@ -23,7 +23,8 @@ public sealed class LinkHandshakeTests
         await LinkedCluster.UntilAsync(() => a.Logged("claims to be server b (WrongSecret)")
             && b.Logged("claims to be server a (WrongSecret)") && b.Logged("Server c rejected this server (WrongSecret)"));
         Assert.False(b.IsUp("a") || b.IsUp("c"));
-        // The rejection cannot be authenticated, so it must not make any process stop.
+        // Without a shared secret, silo b cannot authenticate the rejection. The rejection must therefore not reach the
+        // handler that stops the process.
         Assert.Empty(b.Refused);
         Assert.Single(a.Log, line => line.Contains("claims to be server b", StringComparison.Ordinal));
     }
@@ -190,7 +191,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_listener_that_reflects_the_dialer_proof_is_not_trusted()
+    public async Task A_listener_that_sends_back_the_proof_of_the_connecting_silo_is_not_trusted()
     {
         await using LinkedCluster cluster = new("a", "b");
         int reflected = 0;
@@ -220,9 +221,9 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_hello_reflected_to_its_own_silo_is_rejected()
+    public async Task A_silo_rejects_its_own_hello_frame_when_it_is_sent_back_to_it()
     {
-        // The impostor forwards the hello of the silo's dialer to the same silo's listener.
+        // The fake listener receives the hello frame of silo a and forwards it to the listener of silo a itself.
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo? a = null;
         int tried = 0;
@@ -241,7 +242,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task An_unauthenticated_SiloIdTaken_verdict_is_ignored()
+    public async Task An_unauthenticated_SiloIdTaken_rejection_does_not_stop_the_silo()
     {
         await using LinkedCluster cluster = new("a", "b");
         await using FakeListener stranger = await FakeListener.StartAsync(async socket =>

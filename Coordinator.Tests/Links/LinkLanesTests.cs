@@ -26,7 +26,7 @@ public sealed class LinkLanesTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void All_frames_arrive_intact_and_in_order_within_each_lane(int seed)
+    public void All_frames_arrive_intact_and_frames_of_the_same_kind_arrive_in_order(int seed)
     {
         Random random = new(seed);
         List<string> sent = [], received = [];
@@ -67,7 +67,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void Snapshots_appends_and_bulky_requests_take_turns()
+    public void Snapshots_log_appends_and_large_requests_share_the_link_fairly()
     {
         _lanes.Add(EnvelopeSource.Snapshot(1, new byte[1 << 20]));
         Add(EnvelopeSource.Append(1, 1, 1 << 20));
@@ -76,7 +76,8 @@ public sealed class LinkLanesTests
         int messages = 0;
         for (; received.Count < 3; messages++)
             Receive(received);
-        // Each of the three 1 MiB transfers would take 17 messages on its own.
+        // Each of the three 1 MiB transfers needs 17 messages. They are interleaved, so all three finish after about 51
+        // messages.
         Assert.InRange(messages, 45, 55);
         Assert.InRange(_snapshots.Count, 1, 1);
     }

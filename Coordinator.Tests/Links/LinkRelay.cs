@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Coordinator.Tests.Links;
 
 /// <summary>
-/// Simulates the network between a dialing silo and another silo's listener. It can stall in one or both directions,
-/// close connections, corrupt bytes and record what the dialer sent.
+/// A TCP relay that simulates the network between a connecting silo (the dialer) and another silo's listener. It can
+/// stall in one or both directions, close connections, corrupt bytes and record what the dialer sent.
 /// </summary>
 internal sealed class LinkRelay : IAsyncDisposable
 {
@@ -106,7 +106,8 @@ internal sealed class LinkRelay : IAsyncDisposable
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     await listener.ConnectAsync(target);
                     _open[dialer] = listener;
-                    // If the target changed in the meantime, the accompanying Cut may have missed this connection.
+                    // If the test changed the target while this connection was opening, its call to Cut may have missed
+                    // the connection. Close the connection here.
                     if (!target.Equals(Target))
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     Interlocked.Increment(ref _calls);
@@ -122,7 +123,7 @@ internal sealed class LinkRelay : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // Disposed.
+            // The relay was disposed.
         }
     }
 
@@ -147,7 +148,7 @@ internal sealed class LinkRelay : IAsyncDisposable
         {
             // One side has disconnected.
         }
-        // A disconnect must not pass through a stalled network either.
+        // While the relay is stalled, do not forward the disconnect to the other side either.
         await (isDialer ? _dialerSilence : _listenerSilence).Task;
         from.Dispose();
         to.Dispose();

@@ -4,7 +4,9 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Configures a few silos on loopback, with a relay for each dialing direction.</summary>
+/// <summary>
+/// Configures a few silos on the loopback interface. Each silo connects to each other silo through its own relay.
+/// </summary>
 internal sealed class LinkedCluster : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -33,7 +35,8 @@ internal sealed class LinkedCluster : IAsyncDisposable
         Listen = new IPEndPoint(IPAddress.Loopback, 0),
         Peers = [.. _ids.Where(other => other != id).Select(other => new LinkPeer(other, Relay(id, other).Address))],
         PingInterval = TimeSpan.FromMilliseconds(200),
-        // No test machine stalls for this long. Tests that need a link to time out use a shorter value.
+        // This timeout is longer than any stall of a test machine. Tests that need a link to time out use a shorter
+        // value.
         DeadAfter = TimeSpan.FromMinutes(1),
         AliveWait = TimeSpan.FromMinutes(1),
         BackoffMax = TimeSpan.FromMilliseconds(200),

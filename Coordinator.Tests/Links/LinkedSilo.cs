@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>The links of one silo, together with all events that they reported.</summary>
+/// <summary>Runs the links from one silo to the other silos, and records all events that those links report.</summary>
 internal sealed class LinkedSilo : IAsyncDisposable
 {
     private LinkedSilo(LinkOptions options, Func<LinkHandlers, LinkHandlers> handlers, TimeProvider time)

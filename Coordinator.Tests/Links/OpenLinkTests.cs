@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Tests what an authenticated caller is allowed to send on an open link.</summary>
+/// <summary>
+/// Tests which frames an authenticated silo is allowed to send on an established link to another silo.
+/// </summary>
 public sealed class OpenLinkTests : IAsyncLifetime
 {
     private LinkedCluster _cluster = null!;

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>A client of a link listener that can send arbitrary data.</summary>
+/// <summary>A test client that connects to a silo's link listener and can send arbitrary data.</summary>
 internal sealed class RawLink : IDisposable
 {
     private readonly ClientWebSocket _socket = new();
@@ -71,7 +71,10 @@ internal sealed class RawLink : IDisposable
         Assert.Null((await ReceiveAsync()).Frame);
     }
 
-    /// <summary>Performs a complete handshake with the given secret, and returns the listener's verdict.</summary>
+    /// <summary>
+    /// Performs a complete handshake with the given secret. Returns the listener's acceptance or rejection, and the
+    /// proofs that were computed for the handshake.
+    /// </summary>
     public async Task<(LinkVerdict? Verdict, LinkProofs Proofs)> ShakeHandsAsync(LinkHello hello, string secret)
     {
         byte[] helloMessage = await SendAsync(new LinkFrame { Hello = hello });

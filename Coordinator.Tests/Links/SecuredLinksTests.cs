@@ -19,7 +19,7 @@ public sealed class SecuredLinksTests : IDisposable
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b", "c");
-        // Silos a and b dial over TLS. Silo c does not yet.
+        // Silos a and b connect to other silos over TLS. Silo c still connects in plaintext.
         LinkedSilo a = await cluster.StartAsync("a", options => Secured(options, certificate, calls: true, acceptsPlaintext: true));
         LinkedSilo b = await cluster.StartAsync("b", options => Secured(options, certificate, calls: true, acceptsPlaintext: true));
         LinkedSilo c = await cluster.StartAsync("c", options => Secured(options, certificate, calls: false, acceptsPlaintext: true));
@@ -34,7 +34,7 @@ public sealed class SecuredLinksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_dialer_that_uses_plaintext_or_does_not_trust_the_certificate_is_not_linked()
+    public async Task A_silo_that_connects_in_plaintext_or_does_not_trust_the_certificate_gets_no_link()
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b");

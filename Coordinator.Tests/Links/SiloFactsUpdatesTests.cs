@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class SiloFactsUpdatesTests
 {
     [Fact]
-    public void Facts_of_a_thousand_groups_are_split_into_small_pieces_and_only_the_last_sets_AllRun()
+    public void The_status_of_a_thousand_groups_is_sent_in_small_frames_and_only_the_last_frame_sets_AllRun()
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloFactsUpdates().Next(facts);
@@ -41,7 +41,7 @@ public sealed class SiloFactsUpdatesTests
     }
 
     [Fact]
-    public void Applying_all_pieces_reproduces_the_latest_facts()
+    public void Applying_all_partial_updates_reproduces_the_latest_status_of_the_silo()
     {
         var random = new Random(7);
         var link = new SiloFactsUpdates();
@@ -55,7 +55,10 @@ public sealed class SiloFactsUpdatesTests
         }
     }
 
-    /// <summary>Applies the pieces as a receiving silo does.</summary>
+    /// <summary>
+    /// Applies partial status updates in order, as the receiving silo does, and returns the resulting status of each
+    /// group.
+    /// </summary>
     private static GroupFact[] Heard(IEnumerable<SiloFacts> pieces)
     {
         var known = new SortedDictionary<int, GroupFact>();

@@ -3,7 +3,7 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Tests rule 27: only one live process has a given silo id.</summary>
+/// <summary>Tests that only one live process can have a given silo id (safety rule 27).</summary>
 public sealed class SiloLifeTests
 {
     [Theory]
@@ -66,7 +66,7 @@ public sealed class SiloLifeTests
     }
 
     [Fact]
-    public async Task A_returning_silo_is_linked_immediately_regardless_of_the_dialer_backoff()
+    public async Task A_restarted_silo_is_linked_immediately_even_if_the_other_silo_is_in_a_long_reconnect_backoff()
     {
         await using LinkedCluster cluster = new("a", "b");
         TimeSpan never = TimeSpan.FromHours(1);
@@ -84,7 +84,7 @@ public sealed class SiloLifeTests
             await using LinkedCluster cluster = new("a", "b", "c");
             LinkedSilo[] silos = await Task.WhenAll(cluster.StartAsync("a"), cluster.StartAsync("b"), cluster.StartAsync("c"));
             await LinkedCluster.UntilLinkedAsync(silos);
-            // The event is raised shortly after the link is up.
+            // The LinkUp event is raised shortly after the link status changes, so wait for it.
             await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
             Assert.All(silos, silo => Assert.Equal(2, silo.Events.Count));
             Assert.All(silos, silo => Assert.Empty(silo.Refused));

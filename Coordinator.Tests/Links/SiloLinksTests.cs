@@ -42,7 +42,7 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         long before = silos[0].Links.StatusOf("b").MessagesSent;
-        // The messages queue up behind a snapshot that is not being read.
+        // Stall the network and send a large snapshot, so that the following messages queue up behind it.
         cluster.Relay("a", "b").GoSilent();
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
@@ -67,7 +67,8 @@ public sealed class SiloLinksTests
                 (arrived, beatsBefore) = (envelope, beats);
             else
                 silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
-            // However slow the return path is, read no more of the snapshot until the next heartbeat has been sent.
+            // For the first heartbeats, stop reading the snapshot until the sender has queued its next heartbeat. The
+            // test then does not depend on how fast the responses travel.
             if (arrived is null && beats < 3)
                 SpinWait.SpinUntil(() => Volatile.Read(ref answered) >= beats, TimeSpan.FromMinutes(1));
         };
@@ -82,7 +83,8 @@ public sealed class SiloLinksTests
 
         await LinkedCluster.UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
-        // Each heartbeat was sent after the response to the previous one, so none of them waited for the snapshot.
+        // At least three heartbeat round trips completed before the snapshot arrived, so the heartbeats did not wait
+        // behind it.
         Assert.InRange(beatsBefore, 3, int.MaxValue);
         Assert.Empty(silos[0].SnapshotsFailed);
     }
@@ -120,9 +122,10 @@ public sealed class SiloLinksTests
         Assert.NotEmpty(silos[0].Unreachable);
     }
 
+    /// <summary>Sends messages to a silo that has no link.</summary>
     /// <param name="other">
-    /// A silo that is configured but not running, or one that is not configured, such as the silo of a member whose
-    /// machine is gone.
+    /// The target silo. Silo "b" is configured but not running. Silo "c" is not configured, like the silo of a peer
+    /// whose machine was removed.
     /// </param>
     [Theory]
     [InlineData("b")]
@@ -221,7 +224,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task Facts_are_sent_first_on_a_new_link_and_whenever_they_change()
+    public async Task A_silo_sends_its_status_when_a_link_opens_and_whenever_the_status_changes()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");

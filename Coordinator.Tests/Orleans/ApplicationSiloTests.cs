@@ -18,7 +18,8 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Tests the effects of hosting Coordinator in an application's silo, apart from the services that it adds.
+/// Tests the side effects of hosting Coordinator in an application's Orleans silo, such as log output, database
+/// connections and shutdown behavior.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The log holds only strings and needs no disposal.")]
 public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(server)
@@ -51,7 +52,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var count = new NpgsqlCommand(
             "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()", connection);
-        // The pools keep their connections open for minutes, so this count is the peak.
+        // The connection pools keep idle connections open for minutes, so the current count is also the peak count.
         Assert.InRange((long)(await count.ExecuteScalarAsync())!, 1, 16);
     }
 
@@ -70,7 +71,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         IGroupCatalogueGrain catalogue = Silo.Grains.GetGrain<IGroupCatalogueGrain>(0);
         byte[]? told = null;
-        await UntilAsync(async () => (told = await catalogue.GetAsync()) is not null, "it was told");
+        await UntilAsync(async () => (told = await catalogue.GetAsync()) is not null, "the catalog grain has received its state");
         await StopAsync(Silo);
         await StartAsync(Options());
         Assert.Equal(told, await Silo.Grains.GetGrain<IGroupCatalogueGrain>(0).GetAsync().WaitAsync(Patience));

@@ -16,7 +16,7 @@ public sealed class ClientOfSiloTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void The_silo_client_is_the_default_unless_the_application_registers_its_own_in_any_order(bool isSiloFirst)
+    public void A_client_that_the_application_registers_replaces_the_client_of_the_silo_in_any_registration_order(bool isSiloFirst)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         if (isSiloFirst)

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class ConnectionGrainTests
 {
     [Fact]
-    public async Task A_deactivated_connection_disposes_its_link_to_the_silo_shutdown_token()
+    public async Task A_deactivated_connection_grain_disposes_its_linked_cancellation_token_source()
     {
         using SiloEnding silo = new();
         ConnectionGrain grain = new(null!, Options.Create(new HttpInterfaceOptions()), silo, NullLoggerFactory.Instance);

@@ -14,8 +14,8 @@ using Orleans.Runtime.GrainDirectory;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Tests two simultaneous activations of the leader's peer, which Orleans can cause. Each of three silos has one peer,
-/// and the test changes the directory to place the leader's peer on another silo.
+/// Tests two simultaneous grain activations of the leader peer, which Orleans can cause. Each of three silos hosts one
+/// peer. The test edits the grain directory so that a second silo also activates the leader peer.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenario(server)
@@ -30,14 +30,15 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
 
     protected override int Silos => 3;
 
+    /// <summary>Activates the leader peer on a second silo while clients read and write.</summary>
     /// <param name="allLook">
-    /// Whether all silos learn of the second activation at once. If <see langword="false"/>, only the second silo does,
-    /// and the third silo still follows and confirms the first activation.
+    /// Whether all silos learn of the second activation at once. If <see langword="false"/>, only the second silo
+    /// learns of it, and the third silo still treats the first activation as its leader.
     /// </param>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_second_activation_of_the_leader_fences_off_the_first_for_writes_and_reads(bool allLook)
+    public async Task A_second_activation_of_the_leader_stops_the_first_from_serving_writes_and_reads(bool allLook)
     {
         await UntilAsync(
             () => Task.FromResult(Running.All(silo => silo.Group.Peers.Count == 1 && silo.Group.AllRun)), "each silo has a peer");
@@ -62,8 +63,8 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
             {
                 if (first.Group.Tombstones.LeftOf(key) > TimeSpan.Zero)
                     return Task.FromResult(true);
-                // A follower contacts only its leader. If the third peer has become leader, the second silo would never
-                // look up the duplicated peer.
+                // Transfer leadership back if the peer on the third silo has become leader. A follower contacts only
+                // its leader, so the second silo would otherwise never look up and activate the duplicated peer.
                 if (!allLook)
                     third.Group.Gateway.Leader()?.Post(replica => replica.TransferLeadership(leader));
                 return Task.FromResult(false);
@@ -99,7 +100,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
         TestSilo? found = null;
         await UntilAsync(
             () => Task.FromResult((found = Running.FirstOrDefault(silo => silo.Group.Gateway.Leader() is not null)) is not null),
-            "somebody leads");
+            "a leader is elected");
         return found!;
     }
 

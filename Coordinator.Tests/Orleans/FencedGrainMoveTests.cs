@@ -7,7 +7,9 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests fenced grains that leave their silo.</summary>
+/// <summary>
+/// Tests fenced grains, which hold a lock while they are active, when they migrate or their silo stops.
+/// </summary>
 public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
@@ -15,7 +17,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Migrated_state_is_read_again_after_the_lock_is_acquired(bool isOfOrleansClass)
+    public async Task A_migrated_grain_reads_its_state_again_after_it_acquires_its_lock(bool isOfOrleansClass)
     {
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass
@@ -30,7 +32,8 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "another client waits for the lock");
 
         await account.MoveAsync(to);
-        // This client holds the lock between the two activations.
+        // The other client gets the lock after the old activation releases it and before the new activation acquires
+        // it.
         LockHandle held = await waiting.WaitAsync(Patience);
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
         {

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Tests grains that hold a lock for as long as they are active.</summary>
 public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(server)
 {
-    /// <summary>A token higher than any that a cluster currently grants.</summary>
+    /// <summary>A fencing token that is higher than any token that the test cluster grants.</summary>
     private const long FarToken = 9_000_000_000_000_000_000;
 
     private IAccountGrain Account => Running[0].Grains.GetGrain<IAccountGrain>("a");
@@ -43,8 +43,8 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
             {
                 try
                 {
-                    // Deposits of the old activation also count until it learns of the loss or another activation
-                    // writes.
+                    // The old activation can still complete deposits until it learns that it lost the lock or another
+                    // activation writes. Count those deposits too.
                     after = await Account.DepositAsync(1);
                     deposits++;
                 }
@@ -71,8 +71,8 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     }
 
     /// <summary>
-    /// This occurs if the lock name was previously in another group, or if the storage belonged to a cluster with
-    /// higher tokens.
+    /// The stored token can be higher than the current one if the lock previously belonged to another group, or if the
+    /// state was written under a cluster with higher tokens.
     /// </summary>
     [Fact]
     public async Task An_activation_that_holds_its_lock_can_overwrite_state_with_a_higher_token()
@@ -113,7 +113,10 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         Assert.Equal(105, (await account.GetAsync().WaitAsync(Patience)).Balance);
     }
 
-    /// <summary>The first releases define the state type in a different assembly than later releases.</summary>
+    /// <summary>
+    /// The stored JSON names the assembly of the state type. Early releases define that type in a different assembly
+    /// than later releases, and both names must be readable.
+    /// </summary>
     [Fact]
     public async Task The_stored_state_format_is_compatible_with_all_releases_in_both_directions()
     {

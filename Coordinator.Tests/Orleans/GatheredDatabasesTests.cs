@@ -4,7 +4,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests what a starting silo gathers from the peer databases when one of them is unreachable.</summary>
+/// <summary>
+/// Tests how a starting silo reads the cluster identity from the peer databases when one of them is unreachable.
+/// </summary>
 public sealed class GatheredDatabasesTests
 {
     private static readonly OrleansFounding.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
@@ -15,7 +17,7 @@ public sealed class GatheredDatabasesTests
             () => GatherAsync(new("east", Task.FromException<StoredSilo>(new IOException())), Away));
 
     [Fact]
-    public async Task One_database_that_knows_the_cluster_is_sufficient()
+    public async Task A_silo_can_start_as_soon_as_one_database_has_a_record_of_the_cluster()
     {
         StoredSilo knows = new("east", Guid.NewGuid(), [1]);
         Assert.Equal(

@@ -72,7 +72,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_connection_with_a_missing_message_fails()
+    public async Task A_connection_grain_fails_if_a_message_number_is_skipped()
     {
         IConnectionGrain connection = Running[0].Grains.GetGrain<IConnectionGrain>(Guid.NewGuid());
         await Assert.ThrowsAsync<InvalidOperationException>(() => connection.SendAsync(1, [1]));
@@ -114,7 +114,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         IHost host = await StartClientAsync();
         await using CoordinatorClient client = host.Services.GetRequiredService<IClusterClient>().CreateCoordinator(
             new CoordinatorClientOptions { RequestTimeout = TimeSpan.FromSeconds(1) });
-        // Use a new name for each attempt, because an acquire that timed out is released only later.
+        // Use a new lock name for each attempt, because the lock of a timed-out attempt may still be held for a while.
         int tries = 0;
         await UntilAsync(async () => await client.Locks.TryAcquireAsync($"{++tries}") is not null, "the client holds a lock");
         await host.StopAsync();

@@ -16,7 +16,7 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
     private readonly TaskCompletionSource _migrated = new();
 
     [Fact]
-    public async Task A_startup_task_runs_with_the_silo_and_a_run_reports_its_outcome_during_shutdown()
+    public async Task A_startup_task_runs_when_the_silo_starts_and_a_job_run_is_handed_over_when_the_silo_stops()
     {
         Assert.True(_migrated.Task.IsCompletedSuccessfully);
         await UntilAsync(() => Task.FromResult(_work.Runs.Count > 0), "a run has begun");

@@ -35,7 +35,7 @@ public sealed class MembershipRollbackTests(PostgresServer server) : SiloScenari
     [InlineData("DELETE FROM member; UPDATE membership SET version = 0")]
     [InlineData("DELETE FROM member")]
     [InlineData("UPDATE member SET status = 2; UPDATE membership SET version = 1")]
-    public async Task A_silo_whose_join_was_lost_leaves_the_cluster(string restore)
+    public async Task A_silo_leaves_the_cluster_if_the_restored_membership_table_does_not_list_it_as_active(string restore)
     {
         await ReadyAsync();
 

@@ -36,7 +36,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
-    public async Task The_first_of_several_starting_silos_bootstraps_the_cluster_and_the_next_takes_over_after_a_timeout()
+    public async Task Only_the_first_of_several_starting_silos_bootstraps_the_cluster_unless_it_times_out()
     {
         OneCluster one = NewStart();
         _others = [Other with { IsBefore = true }];

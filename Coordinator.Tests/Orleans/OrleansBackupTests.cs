@@ -18,7 +18,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     private static readonly string[] Keys = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups) + "/colour")];
 
     private readonly PostgresServer _server = new();
-    // The first home belongs to the silo. The other two only provide ports.
+    // The first SiloHome provides the silo's folder and HTTP port. The other two only reserve its Orleans ports.
     private readonly SiloHome[] _homes = [new(), new(), new()];
 
     private SiloHome Home => _homes[0];
@@ -33,7 +33,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_server_can_be_saved_and_planned_for_recovery_and_the_files_restored_exactly_once()
+    public async Task Snapshots_saved_from_an_Orleans_host_can_be_restored_into_a_new_database_exactly_once()
     {
         string before = await _server.CreateDatabaseAsync(), after = await _server.CreateDatabaseAsync();
         string folder = Path.Combine(Home.Folder, "all");

@@ -28,8 +28,8 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
     });
 
     /// <summary>
-    /// One silo cannot outvote two silos that vanished, unless silos without a recent heartbeat are excluded from the
-    /// vote.
+    /// Orleans needs several votes to declare a silo dead. A single remaining silo can do so only because silos without
+    /// a recent heartbeat are not counted as voters.
     /// </summary>
     [Fact]
     public async Task The_only_responsive_silo_of_three_takes_over_all_peers_and_serves_requests()
@@ -80,7 +80,8 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
             {
                 Dictionary<long, long> now = await cluster.EpochsElsewhereAsync(leader);
                 await cluster.BringBackAsync(leader);
-                // The machine also stalled another silo, whose peers were correctly reactivated.
+                // The test machine also stalled another silo, whose peers were correctly reactivated. This round does
+                // not count.
                 if (cluster.Revived > revived)
                     return false;
                 // Peers that were active on other silos were not reactivated.
@@ -107,7 +108,8 @@ public class OrleansCluster : IAsyncLifetime
     internal virtual int Groups => 1;
 
     /// <summary>
-    /// The number of silos that were restarted because they were declared dead without a test having disturbed them.
+    /// The number of silos that were restarted because they were declared dead although no test had paused or killed
+    /// them.
     /// </summary>
     internal int Revived { get; private set; }
 
@@ -182,7 +184,7 @@ public class OrleansCluster : IAsyncLifetime
         await using CoordinatorClient client = Client();
         long? leader = null;
         await RunningCluster.UntilAsync(
-            async () => (leader = (await client.Cluster.DescribeAsync()).LeaderPeerId) is not null, "somebody leads");
+            async () => (leader = (await client.Cluster.DescribeAsync()).LeaderPeerId) is not null, "a leader is elected");
         int port = (await PlacedAsync())[leader!.Value];
         return All.First(silo => _ports[silo].Port == port);
     }
@@ -248,8 +250,8 @@ public class OrleansCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Opens a connection, retrying until one is free. The server allows 50 connections and does not immediately notice
-    /// that a silo was killed.
+    /// Opens a database connection, retrying until PostgreSQL has a free slot. PostgreSQL allows 50 connections here
+    /// and does not immediately close those of a killed silo.
     /// </summary>
     internal async Task<NpgsqlConnection> ConnectAsync()
     {

@@ -20,7 +20,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     private protected override IReadOnlyList<PeerLoop> Peers => _silo!.Group.Peers;
 
     [Fact]
-    public async Task A_rollback_of_an_embedded_host_database_is_detected_at_its_first_start_in_the_Orleans_host()
+    public async Task A_rolled_back_database_of_the_embedded_host_is_detected_when_the_Orleans_host_first_uses_it()
     {
         await StopAsync();
         await EmptyAsync();

@@ -13,7 +13,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests one group on in-process silos that join and leave.</summary>
+/// <summary>Tests one Raft group while in-process silos join and leave the Orleans cluster.</summary>
 public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
@@ -36,7 +36,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     [Fact]
-    public async Task With_one_database_per_peer_an_emptied_database_does_not_get_its_peer_back()
+    public async Task With_one_database_per_peer_a_peer_whose_database_was_emptied_is_not_recreated()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         // Two silos bootstrap concurrently. One wins, and both end up with the same group.
@@ -68,7 +68,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     [Fact]
-    public async Task A_fenced_peer_leaves_a_tombstone_and_is_not_reactivated_immediately()
+    public async Task A_peer_whose_storage_was_taken_over_is_not_reactivated_until_its_backoff_expires()
     {
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var take = new NpgsqlCommand(
@@ -86,8 +86,8 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
             await AnswerAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
             found = (long)(await look.ExecuteScalarAsync())!;
         }
-        // Retry if the tombstone has expired, as it can on a busy machine, because the peer is then correctly
-        // reactivated.
+        // The tombstone blocks the peer's reactivation only for a limited time. Retry if it has already expired, as it
+        // can on a busy machine, because the peer is then correctly reactivated.
         while (tombstones.LeftOf(fenced) <= TimeSpan.Zero);
         Assert.Equal(taken, found);
         await AllRunAsync(Running[0]);
@@ -95,11 +95,11 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     /// <summary>
-    /// An application's silos form one Orleans cluster, even if one of them has the connection string of a different
-    /// database.
+    /// All silos of an application form one Orleans cluster and exchange status reports. A silo with the wrong
+    /// connection string therefore reports the status of a different Coordinator cluster.
     /// </summary>
     [Fact]
-    public async Task Facts_from_a_silo_of_another_cluster_do_not_remove_a_local_peer_from_its_group()
+    public async Task A_status_report_from_a_silo_of_another_cluster_does_not_remove_a_local_peer_from_its_group()
     {
         await ReadyAsync();
         var leader = new GroupFact { PeerId = 4, LeaderPeerId = 4, State = "leader", Place = "peer 4", NextPeerId = 5, DeparturesKnown = true };

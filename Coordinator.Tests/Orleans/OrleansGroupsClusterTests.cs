@@ -16,7 +16,8 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITestOutputHelper output)
     : IClassFixture<OrleansGroupsCluster>
 {
-    // PostgreSQL updates its read statistics with a delay of one second.
+    // How long the peer table must go unread for the groups to count as idle. PostgreSQL updates its read statistics
+    // with a delay of one second.
     private static readonly TimeSpan Unread = TimeSpan.FromSeconds(3);
 
     [Theory]
@@ -54,8 +55,8 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
     }
 
     /// <summary>
-    /// Waits until all groups are idle, which shows as no more reads of the peer table. Active peers read their epochs
-    /// regularly.
+    /// Waits until all groups are idle. Active peers read their epochs from the peer table regularly, so the groups are
+    /// idle when those reads stop.
     /// </summary>
     private async Task UntilAtRestAsync()
     {
@@ -72,7 +73,7 @@ public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITes
                     last = (reads, Stopwatch.GetTimestamp());
                 return Stopwatch.GetElapsedTime(last.Since) > Unread;
             },
-            "nobody reads epochs");
+            "no peer reads its epoch from the database");
     }
 }
 

@@ -10,7 +10,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests several groups on in-process silos that join and leave.</summary>
+/// <summary>Tests several Raft groups while in-process silos join and leave the Orleans cluster.</summary>
 public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(server)
 {
     private const int Count = 6;
@@ -44,7 +44,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task The_grain_client_routes_each_name_to_its_group()
+    public async Task The_grain_client_routes_each_lock_to_its_group()
     {
         await ReadyAsync();
         CoordinatorClient client = Running[0].Grains.GetCoordinator();
@@ -60,7 +60,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task Idle_groups_quiesce_and_send_only_changes_to_other_silos()
+    public async Task Idle_groups_go_to_sleep_and_silos_exchange_only_status_changes()
     {
         await StartAsync(Options());
         await UntilApartAsync(silos: 2);
@@ -92,7 +92,8 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await UntilAsync(
             () =>
             {
-                // Repeat the removal, because a late update would restore the leader.
+                // Remove the leader's status on every attempt, because a late status update from the other silo could
+                // add it again.
                 group.UpdateRemotePeer(leader, null);
                 return Task.FromResult(group.Peers.All(peer => !peer.Status.IsQuiesced));
             },
@@ -136,7 +137,9 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     private async Task PutAllAsync(TestSilo silo, string value) => await Task.WhenAll(Keys.Select(key =>
         AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
 
-    /// <summary>Writes without a session, which would keep the group from becoming idle.</summary>
+    /// <summary>
+    /// Writes a key without opening a session, because a session would keep the group from becoming idle.
+    /// </summary>
     private Task PutAsync(TestSilo silo, int group)
     {
         var put = new Command { PutConfig = new PutConfig { Key = Keys[group], Value = ByteString.CopyFromUtf8("put") } };

@@ -144,7 +144,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     /// <summary>
-    /// Empties a peer's database while no silo is running, so that no silo has the peer's state in memory.
+    /// Empties a peer's database while no silo is running. No silo then has the peer's state in memory.
     /// </summary>
     async Task<long> IPeersApart.LoseAsync()
     {
@@ -166,7 +166,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         await UntilAsync(async () => (successor = await PeerInAsync(_lost[lost])) != lost, $"a peer in the place of {lost}");
         await UntilWholeAsync(
             Running[0], [.. (await DescribeAsync(Running[0])).Peers.Where(peer => peer.PeerId != lost).Select(peer => (peer.PeerId, peer.Silo))]);
-        // Until most have stored that it has left, voters that restart may need its vote.
+        // Wait until the removal of the lost peer is complete. Until a majority has stored the removal, voters that
+        // restart may still need the vote of the lost peer.
         await UntilForgottenAsync([.. Running]);
         return successor;
     }
@@ -177,7 +178,9 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private Task<TestSilo[]> StartAllAsync() => Task.WhenAll(Enumerable.Range(0, _silos).Select(_ => StartAsync(_options)));
 
-    /// <summary>Returns the peer in a location. During a replacement, returns the new peer.</summary>
+    /// <summary>
+    /// Returns the id of the peer in the given storage location. During a replacement, returns the id of the new peer.
+    /// </summary>
     private async Task<long> PeerInAsync(string place) =>
         (await DescribeAsync(Running[0])).Peers.Where(peer => peer.Silo == place).Max(peer => peer.PeerId);
 

@@ -23,7 +23,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
     protected override int Silos => 3;
 
     [Fact]
-    public async Task Instances_on_all_silos_validate_a_rollout_are_listed_and_receive_the_settings()
+    public async Task A_rollout_is_validated_by_and_delivered_to_the_application_instances_on_all_silos()
     {
         var ends = new Stack<IAsyncDisposable>();
         try
@@ -84,8 +84,8 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
     }
 
     /// <summary>
-    /// Retries an invalid rollout until one response lists all instances. A rollout stops waiting for the remaining
-    /// instances after the first rejection.
+    /// Submits an invalid rollout repeatedly until one response lists a rejection from every instance. Retries are
+    /// needed because the server stops waiting for other instances after the first rejection.
     /// </summary>
     private Task AllRefuseAsync() => UntilAsync(
         async () =>
@@ -97,8 +97,8 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         "the instances on all silos have rejected the rollout");
 
     /// <summary>
-    /// Rolls out a value to the canaries, with retries. On a busy machine, a canary can be unresponsive for so long
-    /// that the rollout is dropped.
+    /// Rolls out a value to the canary instances and waits until they adopt it. Retries if the rollout is dropped,
+    /// which happens when a canary is unresponsive for too long on a busy machine.
     /// </summary>
     private async Task AdoptByCanariesAsync(string items)
     {

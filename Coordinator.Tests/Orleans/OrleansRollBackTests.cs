@@ -91,7 +91,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Sharing_the_directory_database_server_requires_a_response_from_all_peers_or_TrustStorage()
+    public async Task Peers_on_the_same_PostgreSQL_as_the_grain_directory_start_only_if_all_respond_or_with_TrustStorage()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(Server.ConnectionString(await CreateDatabaseAsync()));
         TestSilo silo = await StartAsync(options);
@@ -133,7 +133,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
-    public async Task Bootstrap_writes_all_durability_markers_first_so_that_peers_do_not_wait_for_a_lost_peer()
+    public async Task Bootstrap_writes_the_durability_markers_first_so_that_the_other_peers_start_even_if_one_is_lost()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };
         var places = new PeerStorageLocations(options);
@@ -174,13 +174,15 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
             + string.Join(", ", peers.Select(peer => PeerOf(silo, peer)?.Status)));
 
     /// <summary>
-    /// Waits until the group is idle. Nothing is pending then, so every peer has recorded the progress of its own
-    /// storage and of the other peers.
+    /// Waits until the group is idle. At that point, every peer has recorded the latest write of its own storage and of
+    /// the other peers' storage.
     /// </summary>
     private Task RestAsync(TestSilo silo) => UntilAsync(
         () => Task.FromResult(silo.Group.Peers.Count == 3 && silo.Group.Peers.All(peer => peer.Status.IsQuiesced)), "the group rests");
 
-    /// <summary>Writes without a session, which would keep the group from becoming idle.</summary>
+    /// <summary>
+    /// Writes a key without opening a session, because a session would keep the group from becoming idle.
+    /// </summary>
     private static async Task PutAsync(TestSilo silo, string value)
     {
         using var patience = new CancellationTokenSource(Patience);

@@ -18,7 +18,7 @@ namespace Coordinator.Tests.Orleans;
 /// </summary>
 public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
-    /// <summary>As in the scripts that Orleans 10.4.2 publishes for PostgreSQL: clustering, persistence, reminders; main has none.</summary>
+    /// <summary>The query keys in the PostgreSQL scripts of Orleans 10.4.2 for clustering, persistence and reminders.</summary>
     private static readonly string[] Published =
     [
         "CleanupDefunctSiloEntriesKey", "CleanupDefunctSiloEntryKey", "DeleteMembershipTableEntriesKey", "GatewaysQueryKey",
@@ -54,7 +54,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData(false, true, true)]
     [InlineData(false, false, false)]
     [InlineData(true, true, false)]
-    public async Task The_first_server_of_a_new_cluster_decides_on_automatic_keys(bool clusterExists, bool wanted, bool expected)
+    public async Task The_first_server_of_a_new_cluster_decides_whether_the_cluster_uses_automatically_generated_TLS_keys(bool clusterExists, bool wanted, bool expected)
     {
         string database = await server.CreateDatabaseAsync();
         await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(database), application: null);
@@ -71,7 +71,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData("Accept", false, "Require")]
     [InlineData("Prefer", false, "Require")]
     [InlineData("Prefer", true, "Prefer")]
-    public async Task Only_an_existing_cluster_leaves_TLS_optional_on_an_open_port(string configured, bool clusterExists, string expected)
+    public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster(string configured, bool clusterExists, string expected)
     {
         string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
         await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
@@ -93,7 +93,10 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
         Assert.Null(keys);
     }
 
-    /// <summary>An additional table makes "pg_restore --clean" fail for a dump of c987366e.</summary>
+    /// <summary>
+    /// The set of tables must not grow. With an additional table, <c>pg_restore --clean</c> would fail for a dump that
+    /// was taken with the last release (commit c987366e).
+    /// </summary>
     [Fact]
     public async Task A_starting_server_creates_only_the_tables_of_the_last_release()
     {
@@ -132,7 +135,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
 
         Assert.False(down.IsCompleted);
         proxy.CutClients();
-        // After it reconnects, the first caller finds that the tables exist.
+        // After the stalled installer reconnects, it finds that the tables already exist and completes.
         await down.WaitAsync(TimeSpan.FromMinutes(2));
     }
 

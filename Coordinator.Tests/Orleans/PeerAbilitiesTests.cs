@@ -12,7 +12,7 @@ public sealed class PeerAbilitiesTests
     private static readonly PeerKey Peer = new(0, new PeerId(2));
 
     [Fact]
-    public void Silos_are_ranked_by_feature_level_then_database_access_then_tombstone()
+    public void Silos_are_ranked_for_a_peer_by_feature_level_then_database_access_then_recent_failure_of_that_peer()
     {
         var able = new SiloFacts { SupportedLevel = FeatureLevels.Known };
         SiloFacts failed = able.Clone(), cutOff = able.Clone(), earlier = able.Clone();

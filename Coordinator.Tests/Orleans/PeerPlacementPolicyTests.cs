@@ -92,7 +92,8 @@ public sealed class PeerPlacementPolicyTests
     [Fact]
     public void One_peer_per_group_moves_to_the_silo_with_the_fewest_peers()
     {
-        // Silos c and d have no peers, so the moved peers are divided between them.
+        // Silos c and d have no peers, so the moved peers are divided between them. "0/3>c" means that peer 3 of group
+        // 0 moves to silo c.
         Assert.Equal("0/3>c 1/3>d 2/3>c", Moves('a', "a b c d", leader: 1, "aba", "aba", "aba", "bab"));
         Assert.Equal("0/3>c 1/3>d", Moves('a', "a b c d", leader: 1, most: 2, "aba", "aba", "aba", "bab"));
         Assert.Equal("3/3>d", Moves('b', "a b c d", leader: 1, "aba", "aba", "aba", "bab"));
@@ -104,7 +105,7 @@ public sealed class PeerPlacementPolicyTests
         // Silos a, b and c have four peers each, and d has joined. An even share is three peers per silo.
         Assert.Equal("0/1>d", Moves('a', "a b c d", leader: 2, "abc", "abc", "abc", "abc"));
         Assert.Equal("", Moves('b', "a b c d", leader: 2, "abc", "abc", "abc", "abc"));
-        // A difference of one peer causes no move.
+        // No peer moves if the silos differ by only one peer.
         Assert.Equal("", Moves('b', "a b c d", leader: 2, "bcd", "abd", "abc"));
     }
 
@@ -147,6 +148,7 @@ public sealed class PeerPlacementPolicyTests
         }
     }
 
+    /// <summary>Returns the peer moves that silo <paramref name="own"/> plans, formatted as text.</summary>
     /// <param name="groups">One string per group, with the silo letter of each peer.</param>
     private static string Moves(char own, string spots, int leader, params string[] groups) => Moves(own, spots, leader, most: 16, groups);
 

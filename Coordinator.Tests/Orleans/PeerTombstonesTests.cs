@@ -15,7 +15,7 @@ public sealed class PeerTombstonesTests
     public PeerTombstonesTests() => _tombstones = new PeerTombstones(_time);
 
     [Fact]
-    public void A_tombstone_lasts_ten_seconds_and_doubles_with_each_failure_of_the_peer()
+    public void The_reactivation_delay_of_a_peer_starts_at_ten_seconds_and_doubles_with_each_failure()
     {
         Assert.True(_tombstones.LeftOf(Key) <= TimeSpan.Zero);
         Assert.Equal([10, 20, 40, 80], Enumerable.Range(0, 4).Select(_ => _tombstones.Lay(Key, Moment).TotalSeconds));
@@ -28,7 +28,7 @@ public sealed class PeerTombstonesTests
     }
 
     [Fact]
-    public void A_tombstone_lasts_at_most_ten_minutes()
+    public void The_reactivation_delay_of_a_peer_is_at_most_ten_minutes()
     {
         for (int i = 0; i < 20; i++)
             _tombstones.Lay(Key, Moment);
@@ -36,7 +36,7 @@ public sealed class PeerTombstonesTests
     }
 
     [Fact]
-    public void The_backoff_resets_when_a_peer_runs_longer_than_its_last_tombstone_lasted()
+    public void The_reactivation_delay_resets_when_a_peer_runs_longer_than_its_last_delay()
     {
         _tombstones.Lay(Key, Moment);
         _tombstones.Lay(Key, Moment);

@@ -11,8 +11,9 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Tests a group whose silo polls its peer only once, at startup. The group has one peer, because with several, the
-/// messages of any active peer would reactivate the rest.
+/// Tests that an Orleans reminder reactivates a deactivated peer. The silo polls the peer only once, at startup, so
+/// polling cannot reactivate it. The group has a single peer, because messages from other peers would also reactivate
+/// it.
 /// </summary>
 public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
 {

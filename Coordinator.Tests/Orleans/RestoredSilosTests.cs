@@ -109,7 +109,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         Assert.Equal(begun, await without.Groups.Founded.WaitAsync(Patience));
         await CheckAsync(without, "blue");
         Assert.Null(NoticeOf(without));
-        // The cluster depends on the database that was written first no more than on the other two.
+        // The cluster must also survive the loss of the database that the restore wrote first.
         await StopAsync(with);
         await StopAsync(without);
         await DropAsync(options, "east");
@@ -137,7 +137,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansRestore NewStart() => new(Files, _ => Task.FromResult(others), new FoundingNotice(told.Add, NullLogger.Instance));
         Task<bool> AgreesAsync(OrleansRestore start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
-        // The cluster has never had a leader, which means that an earlier start crashed.
+        // The restored cluster has never had a leader. An earlier start must therefore have crashed, and the restore
+        // may continue.
         Assert.True(await AgreesAsync(NewStart()));
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var lead = new NpgsqlCommand("UPDATE coordinator.peer SET term = 2 WHERE peer_id = 3", connection);
@@ -179,7 +180,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
                 }
                 catch (RecoveryException e) when (e.Message.Contains("is in use", StringComparison.Ordinal))
                 {
-                    // PostgreSQL closes its side of the connections shortly after the silo does.
+                    // Retry, because PostgreSQL ends its side of the connections shortly after the silo closes them.
                 }
                 return left is not null;
             },
@@ -242,7 +243,10 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         return new ClusterRestore { Files = files };
     }
 
-    /// <summary>Creates the state that a silo leaves if it crashes after writing the first database.</summary>
+    /// <summary>
+    /// Simulates a silo that crashed during a restore, after writing only the first of the three databases.
+    /// </summary>
+    /// <returns>The id of the partly restored cluster.</returns>
     private static async Task<Guid> BeginAsync(OrleansGroupOptions options)
     {
         List<StoredSilo> claimed = [];

@@ -73,6 +73,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         return other.ConnectionString(directory);
     }
 
+    /// <summary>Returns options that give each of the three peers its own new database.</summary>
     /// <param name="directory">The connection string of the grain directory's database.</param>
     protected async Task<OrleansGroupOptions> WithDatabasesAsync(string directory)
     {
@@ -93,8 +94,11 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         await drop.ExecuteNonQueryAsync();
     }
 
+    /// <summary>Starts a silo and adds it to the running silos.</summary>
     /// <param name="options">The options of the silo.</param>
-    /// <param name="clustering">The clustering database. See <see cref="TestSilo.StartAsync"/>.</param>
+    /// <param name="clustering">
+    /// The connection string of the Orleans clustering database. See <see cref="TestSilo.StartAsync"/>.
+    /// </param>
     internal async Task<TestSilo> StartAsync(OrleansGroupOptions options, string? clustering = null)
     {
         TestSilo silo = await TestSilo.StartAsync(options, Configure, clustering);
@@ -126,12 +130,13 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
                 answer = await ask().WaitAsync(Patience);
                 return true;
             },
-            "it is answered");
+            "the request gets a response");
         return answer;
     }
 
     protected Task UntilAsync(Func<Task<bool>> holds, string what) => UntilAsync(holds, () => what);
 
+    /// <summary>Waits until a condition holds.</summary>
     /// <param name="holds">
     /// The condition. A timeout or an unknown outcome, which can occur on a busy machine, counts as not yet met.
     /// </param>

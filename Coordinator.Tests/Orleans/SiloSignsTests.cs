@@ -17,8 +17,8 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Tests.Orleans;
 
 /// <summary>
-/// Tests which silos Orleans counts as voters for declaring a silo dead, based on the view of the membership table that
-/// it receives.
+/// Tests the adjusted view of the membership table that Coordinator gives to Orleans. That view determines which silos
+/// Orleans counts as voters when it declares a silo dead.
 /// </summary>
 public sealed class SiloSignsTests
 {
@@ -82,7 +82,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public void Time_in_which_the_table_was_not_read_does_not_count_as_missed_heartbeats()
+    public void Time_in_which_the_membership_table_was_not_read_does_not_count_as_missed_heartbeats()
     {
         Assert.True(Counts());
         _time.Pass(TimeSpan.FromHours(1));
@@ -90,7 +90,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public void A_vote_with_a_future_timestamp_ages_from_when_it_was_first_read()
+    public void A_suspicion_vote_with_a_future_timestamp_is_dated_at_the_time_it_was_first_read()
     {
         MembershipEntry entry = Entry();
         entry.SuspectTimes = [Tuple.Create(Own, Now.AddHours(1))];
@@ -101,7 +101,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task Votes_separated_by_clock_skew_defer_the_death_declaration_to_the_next_vote()
+    public async Task Only_one_of_two_suspicion_votes_is_passed_to_Orleans_if_clock_skew_separates_their_timestamps()
     {
         MembershipEntry entry = Entry();
         // The clock of the second voter is an hour ahead, so that silo considered the first vote expired.
@@ -112,12 +112,13 @@ public sealed class SiloSignsTests
             silo.Services.AddSingleton(StoredTable.Of(entry));
         });
         MembershipTableData told = await host.Services.GetRequiredService<IMembershipTable>().ReadAllAsync(CancellationToken.None);
-        // Orleans terminates a silo that finds the two required votes on an entry that is not marked dead.
+        // Orleans must see only one vote. It terminates a silo that finds both required votes on a membership entry
+        // that is not marked dead.
         Assert.Single(told.Members[0].Item1.SuspectTimes!);
     }
 
     [Fact]
-    public void An_entry_is_written_back_with_its_original_stored_values()
+    public void A_membership_entry_is_written_back_with_its_stored_values_instead_of_the_adjusted_ones()
     {
         _stamp = Now.AddHours(1);
         MembershipEntry stored = Entry();
@@ -169,7 +170,7 @@ public sealed class SiloSignsTests
         Take(stored);
         Events log = new();
         SiloDeaths deaths = new(_signs, others: null!, DispatchProxy.Create<IClusterMembershipService, Evicting>(), TimeProvider.System, log);
-        // No other silo is available to confirm that the cause is not a firewall.
+        // No other silo is available to confirm that the remote silo is down and not just blocked by a firewall.
         await deaths.DeclareAsync(Other, [Other], CancellationToken.None);
         Assert.Empty(log.Ids);
     }
@@ -208,8 +209,8 @@ public sealed class SiloSignsTests
         new MembershipTableData([Tuple.Create(stored, "1")], new TableVersion(1, "1")), isWhole: true).Members[0].Item1;
 
     /// <summary>
-    /// Applies the Orleans rule, which compares the later of <c>StartTime</c> and <c>IAmAliveTime</c> with the local
-    /// clock.
+    /// Returns whether Orleans would count the other silo as a live voter. Orleans compares the later of
+    /// <c>StartTime</c> and <c>IAmAliveTime</c> with the local clock.
     /// </summary>
     private bool Counts()
     {
@@ -220,7 +221,8 @@ public sealed class SiloSignsTests
     }
 
     /// <summary>
-    /// A membership service that reports success as Orleans does, before the membership table is written.
+    /// A fake membership service that reports success for every call. Like Orleans, it does so before the membership
+    /// table is written.
     /// </summary>
     public class Evicting : DispatchProxy
     {

@@ -9,7 +9,8 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>An application grain that uses Coordinator in its methods.</summary>
 public interface IOrderGrain : IGrainWithStringKey
 {
-    [ResponseTimeout("00:01:00")] // Other grains might hold the lock first.
+    // The timeout is long because the call might have to wait while other grains hold the lock.
+    [ResponseTimeout("00:01:00")]
     Task<long> AddUnderLockAsync(string key);
 
     [ResponseTimeout("00:01:00")]
@@ -50,11 +51,13 @@ public sealed class OrderGrain : Grain, IOrderGrain
 /// <summary>A grain that must be the only writer of its state.</summary>
 public interface IAccountGrain : IGrainWithStringKey
 {
-    [ResponseTimeout("00:01:00")] // The grain first acquires a lock, which the previous activation might still hold.
+    // The timeout is long because the grain first acquires a lock, which its previous activation might still hold.
+    [ResponseTimeout("00:01:00")]
     Task<(long Token, long Balance)> DepositAsync(long amount);
 
     /// <summary>
-    /// Deposits from an activation that has reread its stored state and then lost its lock without being notified yet.
+    /// Rereads the stored state, forces the release of the grain's own lock, and then deposits before the grain has
+    /// learned that the lock is lost.
     /// </summary>
     [ResponseTimeout("00:01:00")]
     Task DepositLateAsync(long amount);
@@ -78,7 +81,7 @@ public sealed class AccountGrain(
     public async Task<(long Token, long Balance)> DepositAsync(long amount)
     {
         Task written = WriteAsync(account, account.State.Value + amount);
-        // Reads the balance as an interleaved call on a reentrant grain would see it.
+        // Read the balance before the write completes, as an interleaved call on a reentrant grain would.
         long balance = account.State.Value;
         await written;
         return (FencingToken, balance);
@@ -109,7 +112,10 @@ public sealed class AccountGrain(
     public Task<SiloAddress> WhereAsync() => Task.FromResult(GrainContext.Address.SiloAddress!);
 }
 
-/// <summary>A variant of <see cref="IAccountGrain"/> that uses the state of the Orleans base class.</summary>
+/// <summary>
+/// A variant of <see cref="IAccountGrain"/> whose implementation stores its state through the
+/// <c>Grain&lt;TState&gt;</c> base class instead of an injected <c>IPersistentState</c>.
+/// </summary>
 public interface IPurseGrain : IAccountGrain;
 
 public sealed class PurseGrain : FencedGrain<long>, IPurseGrain
@@ -117,7 +123,7 @@ public sealed class PurseGrain : FencedGrain<long>, IPurseGrain
     public async Task<(long Token, long Balance)> DepositAsync(long amount)
     {
         Task written = WriteAsync(State.Value + amount);
-        // Reads the balance as an interleaved call on a reentrant grain would see it.
+        // Read the balance before the write completes, as an interleaved call on a reentrant grain would.
         long balance = State.Value;
         await written;
         return (FencingToken, balance);

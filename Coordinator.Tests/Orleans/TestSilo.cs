@@ -33,6 +33,7 @@ internal sealed class TestSilo : IAsyncDisposable
 
     public T Get<T>() where T : notnull => _host.Services.GetRequiredService<T>();
 
+    /// <summary>Starts a silo on free loopback ports.</summary>
     /// <param name="clustering">
     /// The connection string of the Orleans clustering database, or <see langword="null"/> to use the connection string
     /// in <paramref name="options"/>.

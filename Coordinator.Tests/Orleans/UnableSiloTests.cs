@@ -6,7 +6,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests silos that have the fewest peers because they cannot run any.</summary>
+/// <summary>
+/// Tests that no peer is placed on a silo that cannot run it, even though that silo hosts the fewest peers.
+/// </summary>
 public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
@@ -17,7 +19,8 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         await SharedAsync();
         TestSilo unable = await StartAsync(Options() with { Groups = 2 });
         await Assert.ThrowsAsync<GroupStartException>(() => unable.Groups.Founded.WaitAsync(Patience));
-        // The peers of the stopped silo are placed again, while the third silo has the fewest peers.
+        // Stopping this silo forces its peers to be placed again. The misconfigured silo would normally be chosen,
+        // because it hosts the fewest peers.
         await StopAsync(Running[1]);
         await UntilAsync(() => Task.FromResult(Running[0].Group.Peers.Count == 3 && Running[0].Group.AllRun), "the first silo has all peers");
         Assert.Empty(unable.Group.HostedPeers);
@@ -33,13 +36,14 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         await StopAsync(Running[1]);
         OrleansGroup first = Running[0].Group;
         await UntilAsync(() => Task.FromResult(first.Peers.Count == 3 && first.AllRun), "the first silo has all peers");
-        // For a while, no silo can run one of the peers. That peer waits on the silo that can run it later.
+        // Block one peer temporarily on the first silo, so that no silo can run it for a while. The peer must wait for
+        // the first silo instead of moving to the older one.
         HostedPeer failed = first.HostedPeers.First();
         first.Tombstones.Lay(failed.Key, ran: TimeSpan.Zero);
         await failed.LeaveAsync("The test forces a new placement.");
         await UntilAsync(() => Task.FromResult(first.FindHosted(failed.Key.Peer) is { } again && again != failed), "the first silo hosts the peer again");
         Assert.Empty(earlier.Group.HostedPeers);
-        // No peer was started on the older silo and then abandoned.
+        // A tombstone on the older silo would show that a peer was started there and then failed.
         Assert.Empty(earlier.Groups.Tombstones.Standing());
     }
 

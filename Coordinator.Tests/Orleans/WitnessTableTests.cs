@@ -19,7 +19,9 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
 {
     private static readonly Guid StorageId = Guid.NewGuid();
 
-    /// <summary>A position on a different PostgreSQL server than the one that hosts the table.</summary>
+    /// <summary>
+    /// A write-ahead log position on a PostgreSQL server other than the one that hosts the durability marker table.
+    /// </summary>
     private static readonly DatabaseMoment Elsewhere = new(-5, 3, 1L << 40);
 
     private readonly ConcurrentDictionary<int, int> _events = [];
@@ -50,7 +52,8 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
         await late.PrepareAsync(Elsewhere, CancellationToken.None);
         Assert.Equal(Known(0, 0), await ReadAsync(row));
         await WriteAsync(row, Known(9, 5));
-        // The last two markers come from a database that was rolled back.
+        // The first two markers are simply older. The last two are higher in one field but lower in the other, as if
+        // they came from a database that was rolled back.
         foreach (StorageWitness earlier in (StorageWitness[])[Known(8, 5), Known(9, 4), Known(8, 100), Known(100, 4)])
             Assert.Equal(Known(9, 5).Mark, await WriteAsync(late, earlier));
         await late.PrepareAsync(Elsewhere, CancellationToken.None);
@@ -60,7 +63,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task The_first_verdict_survives_later_writes_and_is_recorded_even_by_a_stale_write()
+    public async Task The_first_recorded_rollback_report_is_kept_even_if_it_came_with_a_stale_marker()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId), other = table.Of(Key(2), StorageId);
@@ -145,7 +148,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
         using var leaving = new CancellationTokenSource();
         Task write = WriteAsync(row, Known(2, 2));
         Task leavesWriting = given.WriteAsync(Known(1, 1), leaving.Token), leavesReading = given.ReadAsync(leaving.Token);
-        await UntilAsync(() => Task.FromResult(_events.ContainsKey(3118)), "it is told");
+        await UntilAsync(() => Task.FromResult(_events.ContainsKey(3118)), "the database outage is logged");
         Assert.False(write.IsCompleted || leavesWriting.IsCompleted || leavesReading.IsCompleted);
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => leavesWriting.WaitAsync(Patience));
@@ -156,7 +159,7 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
     }
 
     [Fact]
-    public async Task A_marker_on_the_same_server_as_the_storage_never_proves_durability_but_keeps_its_verdict()
+    public async Task A_marker_stored_on_the_same_server_as_the_peers_data_is_not_accepted_as_proof_of_durability()
     {
         await using WitnessTable table = await OpenTableAsync();
         IWitness row = table.Of(Key(1), StorageId);
@@ -166,7 +169,8 @@ public sealed class WitnessTableTests(PostgresServer server) : StorageTest(serve
         Assert.Equal(Known(9, 5, "why") with { Moment = default }, stored);
         Assert.False(here.Continues(stored.Moment));
         Assert.True(_events.ContainsKey(3117));
-        // The same applies if the peer's database was moved to this server later.
+        // The marker is also not accepted as proof if the peer's database was moved to this server after the marker was
+        // written.
         var moved = new StorageWitness(new StorageMark(StorageId, 10, 1), Elsewhere with { System = here.System });
         await WitnessStatements.WriteAsync(Admin, [(Key(2), moved)]);
         Assert.Equal(moved with { Moment = default }, await ReadAsync(table.Of(Key(2), StorageId)));

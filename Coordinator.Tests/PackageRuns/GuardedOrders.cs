@@ -7,7 +7,8 @@ using Npgsql;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// Orders in PostgreSQL, each guarded by a lock in one of the three ways that the documentation shows.
+/// A table of orders in PostgreSQL. Writes to each order are protected by a fencing token, using one of the three
+/// techniques (guards) that the documentation shows.
 /// </summary>
 internal sealed class GuardedOrders(string connectionString) : IAsyncDisposable
 {
@@ -29,7 +30,8 @@ internal sealed class GuardedOrders(string connectionString) : IAsyncDisposable
         await create.ExecuteNonQueryAsync();
     }
 
-    /// <returns><see langword="false"/> if the guard rejected the fencing token.</returns>
+    /// <summary>Updates an order by using the fencing technique that its ID selects.</summary>
+    /// <returns><see langword="false"/> if the database rejected the fencing token.</returns>
     public async Task<bool> WriteAsync(int id, LockHandle held, string state)
     {
         try

@@ -84,7 +84,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
                 Event next = Next("leads");
                 Assert.True(next.Token > leads.Token && next.Pid != leads.Pid, $"{next} after {leads}");
                 seconds.Add(Stopwatch.GetElapsedTime(endedAt, next.At).TotalSeconds);
-                // The former leader resumes while the new leader is writing.
+                // Wait until the new leader is writing before the former leader is resumed or replaced.
                 await UntilAcceptedAsync(next.Token);
                 if (signal == UnixSignal.Stop)
                     UnixSignals.Send(leads.Pid, UnixSignal.Continue);

@@ -11,8 +11,8 @@ using Npgsql;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A worker process with a leader service that continuously makes fenced writes to PostgreSQL. The service never checks
-/// its leadership before a write, so only the fence stops it.
+/// A worker process with a leader service that continuously writes to PostgreSQL with its fencing token. The service
+/// never checks its leadership before a write, so only the database's token check stops it.
 /// </summary>
 internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroundService
 {
@@ -20,8 +20,9 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The table of accepted writes. Each number is generated after the fence check, and the fence row stays locked
-    /// until the transaction ends. The numbers therefore follow the order in which the writes were accepted.
+    /// The SQL that creates the table of accepted writes. Each row's number is generated after the fencing token check,
+    /// which locks the fence row until the transaction ends. The numbers therefore follow the order in which the writes
+    /// were accepted.
     /// </summary>
     public const string Table =
         "CREATE TABLE accepted (number bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, token bigint NOT NULL, worker int NOT NULL)";

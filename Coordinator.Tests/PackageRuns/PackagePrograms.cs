@@ -5,7 +5,8 @@ namespace Coordinator.Tests.PackageRuns;
 /// <summary>Sample applications built on the packages. They run as processes that tests can kill and pause.</summary>
 internal static class PackagePrograms
 {
-    /// <returns><see langword="false"/> if no program has that name.</returns>
+    /// <summary>Runs the sample application with the specified name.</summary>
+    /// <returns><see langword="false"/> if no application has that name.</returns>
     public static bool TryRun(string program, string[] args)
     {
         switch ((program, args))

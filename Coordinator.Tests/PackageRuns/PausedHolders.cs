@@ -5,8 +5,9 @@ using Coordinator.Tests.Fences;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A process that holds thousands of locks and is paused until another process has acquired them. It then writes as if
-/// it still held them, as any holder does that is paused after it last checked its lock.
+/// A process that acquires thousands of locks and is then paused until another process has acquired them. When it
+/// resumes, it writes as if it still held them. Any holder does this if it is paused just after it last checked its
+/// lock.
 /// </summary>
 internal static class PausedHolders
 {
@@ -42,8 +43,10 @@ internal static class PausedHolders
             clients[id / HoldersOfClient].Locks.AcquireAsync(GuardedOrders.LockOf(id), Timeout.InfiniteTimeSpan)));
     }
 
+    /// <summary>Writes every order with the fencing token of its lock.</summary>
     /// <param name="tell">
-    /// A callback that receives the index of the guard and whether the guard accepted the write.
+    /// A callback that receives the index of the fencing technique in <see cref="GuardedOrders.Guards"/> and whether
+    /// the write was accepted.
     /// </param>
     public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> tell) => Parallel.ForEachAsync(
         Enumerable.Range(0, held.Length), new ParallelOptions { MaxDegreeOfParallelism = Writers },

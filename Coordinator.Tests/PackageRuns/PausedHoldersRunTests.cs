@@ -8,7 +8,7 @@ namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
 /// Pauses thousands of lock holders for longer than their TTL and lets them write after their locks have new holders.
-/// Checks that no guard accepts any of these writes.
+/// Checks that each fencing technique rejects all of these writes.
 /// </summary>
 /// <remarks>COORDINATOR_HOLDERS_RUN sets the number of holders (scripts/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
@@ -17,7 +17,7 @@ namespace Coordinator.Tests.PackageRuns;
 public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 {
     [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/package-runs holders")]
-    public async Task No_guard_accepts_a_write_from_a_holder_that_was_paused_past_its_TTL()
+    public async Task Every_fencing_technique_rejects_writes_from_a_holder_that_was_paused_past_its_TTL()
     {
         int count = RunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);
         PostgresServer server = new();

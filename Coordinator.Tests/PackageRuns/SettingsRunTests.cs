@@ -86,6 +86,7 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             Assert.Equal($"started {expected}", await follower.ReadAsync("started "));
     }
 
+    /// <summary>Changes the setting and waits until every process has received the new value.</summary>
     /// <returns>
     /// For each process, the seconds from the start of the write until the process received the value.
     /// </returns>
@@ -94,7 +95,8 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
         long startedAt = Stopwatch.GetTimestamp();
         await client.Configuration.PutAsync(SettingsFollower.Key, $"{value}");
         string[] told = await Task.WhenAll(_followers.Select(follower => follower.ReadAsync($"changed {value} ")));
-        // All processes on a machine share one monotonic clock.
+        // Timestamps from different processes are comparable, because all processes on a machine share one monotonic
+        // clock.
         return [.. told.Select(line => Stopwatch.GetElapsedTime(startedAt, long.Parse(line.Split(' ')[2], CultureInfo.InvariantCulture)).TotalSeconds)];
     }
 

@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Peers;
 
 /// <summary>
 /// Tests rows that were edited manually and have valid checksums. Only the comparison of replica states can detect such
-/// an edit (rule 9).
+/// an edit (safety rule 9).
 /// </summary>
 public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {

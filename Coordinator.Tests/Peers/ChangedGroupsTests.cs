@@ -30,8 +30,8 @@ public sealed class ChangedGroupsTests
     }
 
     /// <summary>
-    /// A counter value that is written before its group is added is visible to the consumer that takes the group, or to
-    /// a later take.
+    /// Each producer writes a counter and then adds its group to the set. The consumer must see that counter value when
+    /// it takes the group, either this time or a later time.
     /// </summary>
     [Fact]
     public async Task No_change_is_missed_when_groups_are_added_and_taken_concurrently()

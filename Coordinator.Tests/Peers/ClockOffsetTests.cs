@@ -4,7 +4,10 @@ namespace Coordinator.Tests.Peers;
 
 public sealed class ClockOffsetTests
 {
-    /// <summary>The request is sent at 10 s, and the response arrives at 12 s.</summary>
+    /// <summary>
+    /// In each case, the request for the other clock's time is sent at 10 s on the local clock, and the response
+    /// arrives at 12 s.
+    /// </summary>
     [Theory]
     [InlineData(10, 0, false)]
     [InlineData(11.9, 0, false)]

@@ -38,7 +38,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_serves_by_forwarding_counts_as_participating_only_when_its_own_peer_runs()
+    public async Task A_silo_that_only_forwards_requests_is_ready_but_does_not_count_as_taking_part_until_its_peer_runs()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -244,7 +244,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task Every_silo_notifies_its_watchers_and_session_end_listeners()
+    public async Task Watchers_and_session_end_listeners_are_notified_on_every_silo()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -274,7 +274,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leaders_silo_across_leader_changes()
+    public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);
         await _silos.StartAsync(SilosInMemory.Ids);
@@ -316,7 +316,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_job_run_starts_once_regardless_of_the_silo_and_observers_on_all_silos_are_notified()
+    public async Task A_job_run_that_is_requested_through_every_silo_starts_only_once_and_is_reported_on_all_silos()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();

@@ -77,7 +77,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task No_leader_is_moved_while_a_group_lacks_a_voter()
+    public async Task Leaders_are_not_rebalanced_across_silos_while_a_voter_is_down()
     {
         ConcurrentDictionary<int, int> events = [];
         _silos.Logs = new EventLog(events);
@@ -87,7 +87,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         foreach (GroupGateway gateway in _silos.On("a").Gateways)
             await LedByAsync(gateway, "a");
         events.Clear();
-        // Waits ten times as long as a leader move would take to start.
+        // Wait for ten rebalancing intervals, which is long enough for any leader transfer to have started.
         await Task.Delay(10 * _silos.SpreadInterval);
         Assert.False(events.ContainsKey(LeaderSpread));
         Assert.All(_silos.On("a").Gateways, gateway => Assert.Equal("a", LeaderOf(gateway)));
@@ -128,8 +128,8 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StartAsync("c");
         await _silos.Joined("c").WaitAsync(Patience);
         Assert.All(_silos.On("c").Groups, group => Assert.Empty(group.Peers));
-        // Replaces the peers of all groups concurrently. One of the replacements registers the database with the
-        // cluster.
+        // Replace the lost peers of all groups concurrently. One of these replacements also registers the silo's new
+        // database with the cluster.
         await Task.WhenAll(Enumerable.Range(0, Groups).Select(ReplaceAsync)).WaitAsync(Patience);
         await UntilAsync(() => _silos.On("a").Gateways.All(gateway => gateway.GetStatus() is { VotersCaughtUp: 3, Peers.Count: 3 }));
         await _silos.StopAsync("c");

@@ -6,7 +6,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Tests the quiescence of a group on three silos, each with its own database.</summary>
+/// <summary>
+/// Tests how an idle Raft group goes to sleep and wakes again on three silos, each with its own database.
+/// </summary>
 public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

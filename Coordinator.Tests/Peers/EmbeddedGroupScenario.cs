@@ -101,7 +101,9 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
 
     private protected long? AppliedBy(long peer) => Group.Find(new PeerId(peer))?.Status.AppliedIndex;
 
-    /// <summary>Writes the key with its own name as the value, and returns the response without checking it.</summary>
+    /// <summary>
+    /// Writes the key, using the key's name as the value, and returns the response without checking it.
+    /// </summary>
     private protected Task<CommandAnswer> TryPutAsync(string key, GroupGateway? gateway = null) => (gateway ?? Gateway).ExecuteAsync(
         new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, CancellationToken.None);
 

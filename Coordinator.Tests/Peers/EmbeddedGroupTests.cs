@@ -125,7 +125,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_later_host_on_the_same_database_fences_the_earlier_one_off_for_writes_and_reads()
+    public async Task A_new_host_on_the_same_database_fences_off_the_previous_host_for_writes_and_reads()
     {
         await PutAsync("first");
         await using SiloGroups later = await StartAsync();

@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Peers;
 
-/// <summary>Tests the quiescence of an embedded group on a real PostgreSQL server.</summary>
+/// <summary>Tests how an embedded group on a real PostgreSQL server becomes idle (quiesces) and wakes up.</summary>
 public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 20_000, QuiesceElections = 1 };
@@ -62,7 +62,8 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         PeerLoop leader = Leader();
         Assert.Null(late.Read(leader));
         await UntilAsync(() => late.Read(leader) == 1);
-        // Each earlier read requested a count. All of those counts have finished when this callback runs.
+        // Each earlier read queued a job count on the leader. All of those counts have finished when this callback
+        // runs.
         TaskCompletionSource counted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         leader.Post(_ => counted.SetResult());
         await counted.Task.WaitAsync(Patience);

@@ -16,7 +16,7 @@ public sealed class HeldMessagesTests : IDisposable
     public void Dispose() => _messages.Dispose();
 
     [Fact]
-    public void Commit_notice_for_an_isolated_write_is_sent_in_the_same_turn()
+    public void Commit_notice_for_an_isolated_write_is_sent_without_delay()
     {
         for (int i = 0; i < 3 * HeldMessages.SeriesMin; i++)
         {
@@ -29,7 +29,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void In_a_series_of_writes_only_the_last_notice_is_sent_after_the_hold_time_and_later_ones_immediately()
+    public void During_a_write_burst_only_the_last_commit_notice_is_sent_after_the_delay_and_later_ones_are_not_delayed()
     {
         BeginSeries();
         Envelope[] appends = [Append(), Append()];
@@ -46,7 +46,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Provisional_read_response_is_sent_only_if_the_epoch_is_not_confirmed_within_the_hold_time()
+    public void Provisional_read_response_is_sent_only_if_the_epoch_is_not_confirmed_before_the_delay_ends()
     {
         for (int i = 0; i < HeldMessages.SeriesMin + 5; i++)
         {
@@ -61,7 +61,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Held_messages_are_sent_when_the_peer_stops()
+    public void Delayed_messages_are_sent_when_the_peer_stops()
     {
         BeginSeries();
         Turn(Notice());
@@ -71,7 +71,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Messages_keep_their_order_are_held_briefly_and_are_dropped_only_for_the_next_of_the_same_type() => TestSeeds.Run(1, 40, seed =>
+    public void Messages_keep_their_order_are_delayed_only_briefly_and_are_dropped_only_if_superseded_by_the_same_type() => TestSeeds.Run(1, 40, seed =>
     {
         Random random = new(seed);
         List<(Envelope Envelope, TimeSpan At)> given = [];

@@ -22,7 +22,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Only_the_silo_that_leads_the_most_groups_transfers_and_the_others_see_the_imbalance()
+    public void Only_the_silo_that_leads_the_most_groups_transfers_leadership_and_the_others_only_detect_the_imbalance()
     {
         var led = Led(("a", 4), ("b", 3), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];

@@ -80,8 +80,8 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     }
 
     /// <summary>
-    /// Starts all silos with links to each other. Silos a and b run their peers, and silo c cannot learn about the
-    /// cluster while it is marked as late.
+    /// Starts all silos with links to each other. Silos a and b run their peers. The bootstrap requests of silo c fail
+    /// while <c>_isLate</c> is set.
     /// </summary>
     private async Task FoundWithoutCAsync()
     {

@@ -24,8 +24,8 @@ internal interface IPeersApart
 }
 
 /// <summary>
-/// A scenario for every host that verifies that a peer whose database is lost is replaced by a peer with a new ID (rule
-/// 1).
+/// A scenario, shared by all hosts, that verifies that a peer whose database is lost is replaced by a peer with a new
+/// ID (safety rule 1).
 /// </summary>
 internal static class LostDatabase
 {

@@ -10,8 +10,8 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Verifies on a real PostgreSQL database that lost peers are replaced by peers with new IDs (rule 1), regardless of
-/// any unfinished earlier change.
+/// Verifies on a real PostgreSQL database that lost peers are replaced by peers with new IDs (safety rule 1), even if
+/// an earlier membership change is unfinished.
 /// </summary>
 public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {

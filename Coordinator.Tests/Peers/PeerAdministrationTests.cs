@@ -142,7 +142,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Repeated_request_proposes_the_row_that_was_created_but_not_proposed()
+    public async Task Retried_add_request_proposes_the_peer_whose_row_was_created_but_never_proposed()
     {
         var addition = new PeerAddition(new PeerKey(0, new PeerId(4)), Guid.NewGuid(), Guid.NewGuid(), StaysLearner: true);
         await Group.Hosted.Changing.WaitAsync();
@@ -204,7 +204,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         long other = Group.Peers.Select(peer => peer.Peer.Value)
             .Single(id => id != stopped.Peer.Value && id != Group.Gateway.GetStatus().LeaderId);
 
-        // Until this warning, the leader considers the stopped peer responsive.
+        // The leader considers the stopped peer responsive until it logs this warning.
         await UntilAsync(() => _events.ContainsKey(FollowerSilent));
         ClusterAnswer refused = await AskAsync(Remove(other));
 

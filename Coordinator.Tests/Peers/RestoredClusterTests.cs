@@ -108,7 +108,8 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await ReadAsync(0);
         await ReadAsync(1);
         await _silos.StopAsync(SilosInMemory.Ids);
-        // A silo that no leader has reached may start with the same options. A majority has heard from a leader.
+        // A silo that has never heard from a leader may start with the same restore options. The majority that has
+        // heard from one must reject them.
         List<string> refused = [];
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -136,7 +137,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    public async Task Bootstrapping_silo_that_lost_its_database_restores_again_only_if_no_other_silo_has_joined()
+    public async Task Bootstrapping_silo_that_lost_its_database_repeats_the_restore_only_if_no_other_silo_has_joined()
     {
         _silos.TellOfClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);

@@ -39,7 +39,9 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
 
     public async Task DisposeAsync() => await _silos.EndAsync();
 
-    /// <summary>Specifies what is lost together with the rows, and therefore cannot reveal the rollback.</summary>
+    /// <summary>
+    /// Specifies what is lost in addition to the database rows, and therefore cannot reveal the rollback.
+    /// </summary>
     public enum Lost
     {
         /// <summary>Only the rows are rolled back. The silo's durability marker detects the rollback.</summary>
@@ -84,7 +86,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_on_later_starts()
+    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_keeps_running_after_restarts()
     {
         string kept = await PutSomeAsync();
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -92,7 +94,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
             await KeepAsync(silo, "before");
         await _silos.StartAsync(SilosInMemory.Ids);
         await PutSomeAsync();
-        // A peer that has not received these writes yet would lose nothing in the rollback.
+        // Wait for all peers, because a peer that has not received these writes yet would lose nothing in the rollback.
         foreach (string silo in SilosInMemory.Ids)
             await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -217,8 +219,8 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         ?? $"the silo runs no peer: {_silos.Joined(silo).Exception?.InnerException?.ToString() ?? _silos[silo].Gateway.Notice}";
 
     /// <summary>
-    /// Determines whether all peers are quiesced, which means that the others have seen all of this peer's writes, and
-    /// whether the silo's durability marker is current.
+    /// Determines whether the silo's durability marker is current and all peers are idle (quiesced), which means that
+    /// the other peers have seen all writes of the silo's peer.
     /// </summary>
     private bool IsRemembered(string silo)
     {

@@ -15,7 +15,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
 {
     protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    /// <summary>Replica options that enable quiescence. A quiesced group has no pending writes.</summary>
+    /// <summary>Replica options that let an idle group quiesce. A quiesced group has no pending writes.</summary>
     protected static readonly ReplicaOptions Replica = new() { TickUs = 50_000, QuiesceElections = 2 };
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("witness-");
@@ -70,7 +70,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
-    public async Task Peer_with_a_damaged_row_logs_the_row_and_is_replaced_while_the_others_keep_serving()
+    public async Task Peer_with_a_damaged_row_logs_an_error_and_is_replaced_while_the_others_keep_serving()
     {
         string kept = await PutAsync();
         await RestAsync();

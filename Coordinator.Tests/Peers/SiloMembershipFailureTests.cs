@@ -17,7 +17,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_leader_silo_that_crashes_before_requesting_the_peer_leaves_nothing_behind()
+    public async Task A_leader_silo_that_crashes_before_asking_another_silo_to_create_a_peer_leaves_nothing_behind()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Task? killed = null;
@@ -157,7 +157,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_one()
+    public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_learner()
     {
         (_, string other) = await LeaderAndOtherAsync();
         Assert.Equal(4, await AddAsync(other, "d", nonce: _nonce, learner: true));
@@ -198,8 +198,8 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     /// <summary>
-    /// Stops a silo during a request. Its links are cut immediately, but the request handler cannot wait for the stop
-    /// to complete.
+    /// Stops a silo during a request. The silo is disconnected immediately, but the request handler cannot wait for the
+    /// stop to complete.
     /// </summary>
     private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer answer)
     {

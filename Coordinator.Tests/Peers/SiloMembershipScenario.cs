@@ -124,7 +124,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
         GroupMembership? membership = null;
         await UntilAsync(
             () => Task.FromResult((membership = Leader() is { } leader ? Silos[leader].Hosted.SettledLeader()?.Membership : null) is not null),
-            () => "somebody leads");
+            () => "a leader is elected");
         return membership!;
     }
 
@@ -151,7 +151,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     private protected async Task<string> LeaderAsync()
     {
         string? leader = null;
-        await UntilAsync(() => Task.FromResult((leader = Leader()) is not null), () => "somebody leads");
+        await UntilAsync(() => Task.FromResult((leader = Leader()) is not null), () => "a leader is elected");
         return leader!;
     }
 

@@ -109,7 +109,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
-    public async Task The_leader_peer_and_a_dead_peer_can_be_replaced_by_peers_on_other_silos()
+    public async Task The_leader_and_a_dead_peer_can_be_replaced_by_peers_on_other_silos()
     {
         await ExtendAsync("d", "e");
         string leader = await LeaderAsync();

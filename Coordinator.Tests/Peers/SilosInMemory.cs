@@ -12,8 +12,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Runs the silos of a cluster in one process, each with its own database. The links between them are method calls and
-/// can be cut.
+/// Runs the silos of a cluster in one process, each with its own database. The connections between them are method
+/// calls, which a test can block.
 /// </summary>
 internal sealed class SilosInMemory(PostgresServer server)
 {
@@ -72,7 +72,10 @@ internal sealed class SilosInMemory(PostgresServer server)
 
     public TimeSpan SpreadInterval { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The value for <see cref="SiloGroupOptions.FirstTurn"/>. Zero selects the default.</summary>
+    /// <summary>
+    /// The value for <see cref="SiloGroupOptions.FirstTurn"/>, which is how long the preferred peer of a new group has
+    /// to become the leader. Zero selects the default.
+    /// </summary>
     public TimeSpan FirstTurn { get; set; }
 
     /// <summary>
@@ -98,8 +101,8 @@ internal sealed class SilosInMemory(PostgresServer server)
             foreach (string other in _up.Keys.Where(other => other != silo))
             {
                 _up[other].LinkUp(silo);
-                // Repeat if the other silo has published newer facts in the meantime, because a link delivers updates
-                // in order.
+                // Repeat if the other silo has published a newer status in the meantime, because a real connection
+                // delivers updates in order.
                 SiloFacts? heard = null;
                 while (_told.TryGetValue(other, out SiloFacts? facts) && !ReferenceEquals(facts, heard))
                     group.FactsReceived(other, heard = facts);
@@ -195,7 +198,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 if (silo == own || !_up.ContainsKey(own))
                     continue;
                 other.FactsReceived(own, facts);
-                // The silo was stopped in the meantime. A closed link must not deliver anything.
+                // The silo was stopped in the meantime. A closed connection must not deliver anything.
                 if (!_up.ContainsKey(own))
                     other.LinkLost(own);
             }

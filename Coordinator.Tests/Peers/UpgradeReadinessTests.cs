@@ -29,7 +29,7 @@ public sealed class UpgradeReadinessTests
     }
 
     [Fact]
-    public void No_group_is_upgraded_while_another_group_would_reject_the_level()
+    public void No_group_is_upgraded_while_another_group_would_reject_the_feature_level()
     {
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: Next)]));
         Assert.Equal(
@@ -52,7 +52,7 @@ public sealed class UpgradeReadinessTests
         Assert.Equal(applies, UpgradeReadiness.Applies(told, level));
 
     [Fact]
-    public void A_group_that_already_has_the_level_is_not_checked_again() =>
+    public void A_group_that_already_has_the_feature_level_is_not_checked_again() =>
         Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(level: Next, possible: 0, silent: true)]));
 
     [Theory]
@@ -60,7 +60,7 @@ public sealed class UpgradeReadinessTests
     [InlineData(9, 9, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known + 1, FeatureLevels.Known + 1, FeatureLevels.Known + 1)]
-    public void Coordctl_defaults_to_the_possible_level_or_requests_one_that_makes_the_cluster_report_why_not(int level, int possible, int asked) =>
+    public void Coordctl_confirms_the_highest_possible_feature_level_or_requests_a_higher_one_to_learn_what_blocks_it(int level, int possible, int asked) =>
         Assert.Equal(asked, ClusterCommands.LevelToConfirm(
             [Info(0, level, possible), Info(1, level + 1, level + 1)]));
 

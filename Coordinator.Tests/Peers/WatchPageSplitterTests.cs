@@ -10,7 +10,7 @@ public sealed class WatchPageSplitterTests
     private static readonly Position Here = new() { Index = 7 };
 
     [Fact]
-    public void A_page_that_fits_is_not_split()
+    public void A_batch_of_events_within_the_size_limit_is_not_split()
     {
         WatchPage page = Page(next: 9, (8, 1000), (8, 1000));
 
@@ -19,7 +19,7 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_page_is_split_when_it_exceeds_the_limit_by_one_byte()
+    public void A_batch_of_events_is_split_when_it_exceeds_the_size_limit_by_one_byte()
     {
         WatchPage fits = Page(next: 9, (8, 1000), (8, 0));
         int room = WatchPageSplitter.PartBytesMax - fits.Events.Sum(told => told.CalculateSize() + 8);
@@ -34,7 +34,7 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_larger_than_a_part_counts_as_delivered_with_its_last_part()
+    public void A_revision_that_is_split_into_parts_counts_as_delivered_only_with_its_last_part()
     {
         WatchPage[] parts = [.. WatchPageSplitter.Split(
             Page(next: 20, (10, 100), (11, 700_000), (11, 700_000), (11, 700_000), (12, 700_000)))];
@@ -46,7 +46,7 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_too_large_for_a_link_is_delivered_in_parts_with_each_key_once()
+    public void A_revision_too_large_for_one_message_between_silos_is_delivered_in_parts_with_each_key_once()
     {
         WatchPage whole = Page(next: 12, [.. Enumerable.Repeat((10L, 900_000), 12), (11, 10)]);
         var position = new WatchPosition(new Watch { Config = new WatchConfig { IsPrefix = true, FromRevision = 10, AfterKey = "" } });
@@ -56,7 +56,7 @@ public sealed class WatchPageSplitterTests
             // Simulate what the other silo sends. Its replica always reads whole revisions.
             WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(Rest(position.Next().Config.FromRevision), position.Next())).First();
             Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.PartBytesMax);
-            // An earlier version does not support positions within a revision and resends the whole revision.
+            // A silo that runs an earlier version cannot resume within a revision and resends the whole revision.
             WatchPage page = WatchPageSplitter.WithoutTold(asked == 5 ? Rest(10) : sent, position.Next());
             position.Advance(page);
             WatchPage[] parts = [.. WatchPageSplitter.Split(page)];

@@ -15,7 +15,10 @@ internal static class PostgresPrograms
 
     public static string Folder { get; } = FindFolder();
 
-    /// <summary>The directory with all programs of the installation. <see cref="Folder"/> may contain only links to some.</summary>
+    /// <summary>
+    /// The directory with all programs of the PostgreSQL installation. <see cref="Folder"/> may contain only links to
+    /// some of them.
+    /// </summary>
     public static string InstallationFolder { get; } =
         Path.GetDirectoryName(File.ResolveLinkTarget(Path.Combine(Folder, "postgres"), returnFinalTarget: true)?.FullName) ?? Folder;
 
@@ -69,13 +72,17 @@ internal static class PostgresPrograms
         kill.WaitForExit();
     }
 
-    /// <summary>Removes the System V segment that a killed server leaves behind. Line 7 of its lock file names the segment.</summary>
+    /// <summary>
+    /// Removes the System V shared memory segment that a killed server leaves behind. Line 7 of <c>postmaster.pid</c>
+    /// identifies the segment.
+    /// </summary>
     public static void RemoveSharedMemory(string dataFolder)
     {
         string pidFile = Path.Combine(dataFolder, "postmaster.pid");
         if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
             return;
-        // The key is the inode of the data directory. The id could name another program's segment by now.
+        // Remove the segment by its key, which is the inode of the data directory. Its ID could belong to another
+        // program's segment by now.
         using Process remove = Process.Start(new ProcessStartInfo("ipcrm", ["-M", key]) { RedirectStandardError = true })!;
         remove.WaitForExit();
     }

@@ -93,8 +93,8 @@ public sealed class PostgresProxy : IAsyncDisposable
                 try
                 {
                     await server.ConnectAsync(new UnixDomainSocketEndPoint(_serverSocket));
-                    // Register the link before any data flows, so that holding or cutting the open connections includes
-                    // it.
+                    // Register the connection before any data flows, so that it is included when a test holds or cuts
+                    // the open connections.
                     var link = new Link(client, server);
                     _links.Enqueue(link);
                     link.Start();

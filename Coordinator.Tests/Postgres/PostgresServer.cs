@@ -24,7 +24,8 @@ public sealed class PostgresServer : IAsyncLifetime
     /// </summary>
     private static readonly Lazy<Task<string>> Template = new(MakeTemplateAsync);
 
-    // Silos distinguish servers by the system identifier that initdb generates, and copies of the template share it.
+    // Whether this server runs its own initdb. Silos distinguish servers by the system identifier that initdb
+    // generates, which all copies of the template share.
     private bool _isApart;
 
     /// <summary>The primary server if this server is a standby; otherwise, null.</summary>
@@ -122,7 +123,8 @@ public sealed class PostgresServer : IAsyncLifetime
     }
 
     /// <summary>
-    /// Drops a database and ends its sessions. A leftover database would be synced file by file after every kill.
+    /// Drops a database and ends its sessions. Otherwise, PostgreSQL would sync every file of the leftover database
+    /// each time the server restarts after being killed.
     /// </summary>
     public Task DropDatabaseAsync(string name) => ExecuteAsync($"DROP DATABASE {name} WITH (FORCE)");
 
@@ -149,7 +151,7 @@ public sealed class PostgresServer : IAsyncLifetime
                 throw new TimeoutException($"PostgreSQL in {_folder} does not start.");
             }
 
-            // After a kill, a new server exits immediately until the old backends have exited.
+            // After the server was killed, a new server exits immediately until the old backend processes have exited.
             if (_process is null or { HasExited: true })
             {
                 Launch(settings);
@@ -258,7 +260,8 @@ public sealed class PostgresServer : IAsyncLifetime
         string[] arguments =
         [
             "-D", DataFolder, "-k", _folder, "-c", "listen_addresses=", "-c", "logging_collector=on",
-            // These segments are files in the data directory, so a killed server leaves none in /dev/shm.
+            // Keep shared memory segments as files in the data directory, so that a killed server leaves nothing in
+            // /dev/shm.
             "-c", "dynamic_shared_memory_type=mmap",
             .. settings.SelectMany(setting => new[] { "-c", setting }),
         ];

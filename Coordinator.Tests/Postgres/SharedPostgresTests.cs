@@ -66,7 +66,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task A_silo_that_starts_while_the_last_one_stops_has_a_running_server()
+    public async Task A_silo_that_starts_while_the_last_silo_stops_gets_a_running_server()
     {
         PrivatePostgres last = Open();
         string address = await last.StartAsync(_timeout.Token);

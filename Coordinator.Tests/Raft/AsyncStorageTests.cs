@@ -23,7 +23,7 @@ public sealed class AsyncStorageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_entry_committed_by_other_peers_is_applied_before_the_local_write_only_with_the_option(bool option)
+    public void An_entry_committed_by_other_peers_is_applied_before_the_local_write_only_with_ApplyBeforeOwnWrite(bool option)
     {
         RawNode raft = Leader(option, out MemoryStorage storage);
         raft.Propose("x"u8.ToArray());
@@ -38,7 +38,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_membership_change_waits_for_the_local_write_even_with_the_option()
+    public void A_membership_change_waits_for_the_local_write_even_with_ApplyBeforeOwnWrite()
     {
         RawNode raft = Leader(applyBeforeOwnWrite: true, out MemoryStorage storage);
         raft.Propose("x"u8.ToArray());

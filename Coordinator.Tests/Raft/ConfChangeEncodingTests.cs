@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Raft;
 public sealed class ConfChangeEncodingTests
 {
     [Fact]
-    public void The_empty_change_encodes_to_zero_bytes_and_zero_bytes_decode_to_it()
+    public void An_empty_change_round_trips_as_zero_bytes()
     {
         Assert.True(new ConfChangeV2().Encode().IsEmpty);
         Assert.True(ConfChangeV2.Decode(default).LeavesJoint);

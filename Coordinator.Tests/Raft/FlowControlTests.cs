@@ -97,7 +97,7 @@ public sealed class FlowControlTests
     [InlineData(OneEntryAMessage, 1)]
     [InlineData(60, 1)]
     [InlineData(240, 4)]
-    public void A_message_holds_as_many_entries_as_fit_and_at_least_one(long limit, int entries)
+    public void A_message_holds_as_many_entries_as_fit_but_at_least_one(long limit, int entries)
     {
         RaftGroup group = new(3, o => o with { MaxMessageBytes = limit });
         GroupPeer leader = group.Elect(1);
@@ -272,7 +272,8 @@ public sealed class FlowControlTests
     }
 
     /// <summary>
-    /// Delivers messages in random order until the group is idle, and returns the number of appends to peer 3.
+    /// Delivers messages in random order until the group is idle, and returns the number of append messages sent to
+    /// peer 3.
     /// </summary>
     private static int AppendsUntilRest(RaftGroup group, Random random)
     {

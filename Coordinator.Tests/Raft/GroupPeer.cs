@@ -51,7 +51,9 @@ internal sealed class GroupPeer
 
     public ProposalResult Propose(string text) => Raft.Propose(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Processes one Ready and returns the messages for other peers.</summary>
+    /// <summary>
+    /// Processes one <see cref="Ready"/> batch of Raft output and returns the messages for other peers.
+    /// </summary>
     public IReadOnlyList<Message> Work()
     {
         Ready ready = Raft.Ready();

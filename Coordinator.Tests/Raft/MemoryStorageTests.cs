@@ -49,7 +49,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void Appending_over_a_tail_replaces_it()
+    public void Appending_at_an_existing_index_replaces_the_end_of_the_log()
     {
         MemoryStorage storage = new();
         storage.Append(Entries(1, 10, term: 1));
@@ -100,7 +100,7 @@ public sealed class MemoryStorageTests
     }
 
     [Fact]
-    public void A_snapshot_replaces_the_log_unless_it_is_no_newer()
+    public void Only_a_newer_snapshot_replaces_the_log()
     {
         MemoryStorage storage = new();
         storage.Append(Entries(1, 10));
@@ -139,7 +139,8 @@ public sealed class MemoryStorageTests
     public void Loading_keeps_the_log_entries_that_precede_the_snapshot(
         long firstStored, int count, long firstIndex, long lastIndex)
     {
-        // If entries precede the snapshot, the first stored entry supplies only the term before the log.
+        // If stored entries precede the snapshot, the first one is not loaded. It only supplies the term that precedes
+        // the first loaded entry.
         bool tail = count > 0 && firstStored <= 5;
         Snapshot snapshot = new(5, new Term(1), new ConfState(), default);
 

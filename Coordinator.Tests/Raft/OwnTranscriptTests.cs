@@ -3,8 +3,8 @@ using Coordinator.Tests.Conformance;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// Runs the project's own transcripts, which use the format of the public transcripts and cover additional cases. Every
-/// file in <c>Transcripts</c> is run, regardless of its name.
+/// Runs the project's own Raft test transcripts, which use the format of the public reference transcripts and cover
+/// additional cases. Every file in <c>Transcripts</c> is run, regardless of its name.
 /// </summary>
 public sealed class OwnTranscriptTests
 {

@@ -28,7 +28,7 @@ public sealed class PaperFigureTests
     }
 
     [Fact]
-    public void Figure_8d_an_older_terms_entry_on_a_majority_is_overwritten()
+    public void Figure_8d_an_entry_of_an_older_term_can_be_overwritten_even_if_a_majority_has_it()
     {
         RaftGroup group = Figure8UpToC();
 
@@ -44,7 +44,7 @@ public sealed class PaperFigureTests
     }
 
     [Fact]
-    public void Figure_8e_an_entry_of_the_leaders_own_term_on_a_majority_makes_all_before_it_safe()
+    public void Figure_8e_committing_an_entry_of_the_leaders_own_term_makes_all_earlier_entries_safe()
     {
         RaftGroup group = Figure8UpToC();
 

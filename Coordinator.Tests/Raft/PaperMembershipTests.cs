@@ -185,7 +185,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void While_joint_both_majorities_must_agree()
+    public void A_joint_configuration_requires_both_majorities_to_commit()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -300,7 +300,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_leader_removed_from_the_group_leads_until_that_is_applied_and_then_steps_down()
+    public void A_leader_steps_down_only_after_its_own_removal_is_applied()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

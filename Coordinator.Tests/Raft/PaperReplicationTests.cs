@@ -110,7 +110,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_follower_never_commits_past_what_the_message_proves()
+    public void A_follower_never_commits_past_the_last_entry_that_is_known_to_match_the_leader()
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 1, 1], [], []]);
 
@@ -133,7 +133,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_leader_counts_itself_only_after_its_own_write()
+    public void A_leader_counts_toward_the_quorum_only_after_its_own_write_completes()
     {
         RaftGroup group = new(1, o => o with { AsyncStorageWrites = true });
         RawNode raft = group[1].Raft;
@@ -206,7 +206,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void Stepping_the_same_message_twice_changes_nothing()
+    public void Delivering_the_same_message_twice_changes_nothing()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

@@ -2,7 +2,10 @@ using Coordinator.Raft;
 
 namespace Coordinator.Tests.Raft;
 
-/// <summary>Tests CheckQuorum, leader stickiness, PreVote, ForgetLeader and eligibility to campaign.</summary>
+/// <summary>
+/// Tests the Raft features that prevent unnecessary elections (CheckQuorum, leader stickiness and PreVote), the
+/// ForgetLeader call, and which peers are allowed to campaign.
+/// </summary>
 public sealed class QuorumAndPreVoteTests
 {
     [Fact]
@@ -90,7 +93,7 @@ public sealed class QuorumAndPreVoteTests
     }
 
     [Fact]
-    public void A_leader_does_not_forget_itself()
+    public void ForgetLeader_has_no_effect_on_the_leader()
     {
         RaftGroup group = new(3);
         group.Elect(1).Raft.ForgetLeader();

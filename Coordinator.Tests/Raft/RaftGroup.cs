@@ -38,7 +38,7 @@ internal sealed class RaftGroup
     /// <summary>All sent messages, including lost ones.</summary>
     public List<Message> Sent { get; } = [];
 
-    /// <summary>Selects messages to drop in addition to those on cut links.</summary>
+    /// <summary>A predicate that selects messages to drop, in addition to messages between partitioned peers.</summary>
     public Func<Message, bool> Lose { get; set; } = _ => false;
 
     public GroupPeer this[int id] => _peers[id];

@@ -183,8 +183,8 @@ internal sealed class RandomCluster
     }
 
     /// <summary>
-    /// Reports the outcome of a snapshot to its sender's Raft, as a transport must. A successful snapshot is sometimes
-    /// reported as failed, which is safe.
+    /// Reports to the sending Raft node whether a snapshot was delivered, as a real transport must. A delivered
+    /// snapshot is sometimes reported as failed, which is safe.
     /// </summary>
     private void ReportSnapshot(Message snapshot, bool arrived)
     {
@@ -239,7 +239,8 @@ internal sealed class RandomCluster
         }
     }
 
-    // A change that leaves fewer than two voters would make the cluster depend on one peer.
+    // Reject a membership change that leaves fewer than two voters, because the cluster would then depend on a single
+    // peer.
     private static bool IsSafe(Coordinator.Raft.Configuration now, ConfChangeSingle[] changes)
     {
         IEnumerable<PeerId> removed = changes

@@ -59,7 +59,8 @@ internal sealed class RandomPeer
     }
 
     /// <summary>
-    /// Takes a Ready and queues its storage work. Returns the messages that can be sent before the write.
+    /// Takes the Raft node's next <see cref="Ready"/> batch and queues its storage work. Returns the messages that can
+    /// be sent before the storage write completes.
     /// </summary>
     public IReadOnlyList<Message> TakeReady()
     {

@@ -126,7 +126,7 @@ public sealed class ReadIndexTests
     }
 
     [Fact]
-    public void The_next_heartbeat_replaces_a_lost_confirmation_round()
+    public void A_read_whose_heartbeats_were_lost_is_confirmed_by_the_next_round_of_heartbeats()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

@@ -128,7 +128,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void Request_for_another_peer_replaces_the_pending_transfer()
+    public void Transfer_request_for_another_peer_replaces_the_pending_transfer()
     {
         RaftGroup group = WithTransferUnderWay(out GroupPeer leader);
 
@@ -139,7 +139,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void Request_for_the_leader_itself_aborts_the_pending_transfer()
+    public void Transfer_request_that_targets_the_leader_itself_aborts_the_pending_transfer()
     {
         WithTransferUnderWay(out GroupPeer leader);
 

@@ -43,7 +43,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void Waking_leader_gets_a_full_timeout_and_ignores_earlier_responses()
+    public void Leader_that_resumes_from_idle_gets_a_full_election_timeout_to_hear_from_a_quorum_again()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         RawNode leader = group.Elect(1).Raft;
@@ -60,7 +60,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void Waking_follower_gives_the_leader_a_full_timeout()
+    public void Follower_that_resumes_from_idle_waits_a_full_election_timeout_before_it_campaigns()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true, PreVote = true });
         group.Elect(1);
@@ -75,7 +75,7 @@ public sealed class WakingTests
     }
 
     [Fact]
-    public void Waking_leader_sends_heartbeats_on_its_first_tick()
+    public void Leader_that_resumes_from_idle_sends_heartbeats_on_its_first_tick()
     {
         RaftGroup group = new(3, o => o with { HeartbeatTicks = 5 });
         RawNode leader = group.Elect(1).Raft;

@@ -15,7 +15,7 @@ public sealed class AuditWatchTests
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void Each_record_is_delivered_once_across_replicas_and_snapshots()
+    public void Each_audit_record_is_delivered_exactly_once_even_if_the_replica_installs_snapshots()
     {
         var random = new Random(1);
         SetPolicy(kept: 0);
@@ -65,7 +65,7 @@ public sealed class AuditWatchTests
     }
 
     [Fact]
-    public void Future_record_number_is_rejected_after_a_quorum_confirms_the_read()
+    public void Watch_from_a_future_record_number_is_rejected_after_a_quorum_confirms_that_the_replica_is_current()
     {
         SetPolicy(kept: 0);
         _peer.CatchUp();

@@ -5,12 +5,13 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that a turn aborted by an exception completes all pending requests and sends or persists nothing.
+/// Verifies that if an exception aborts a replica turn (one batch of inputs), the replica completes all pending
+/// requests and neither sends nor persists anything.
 /// </summary>
 public sealed class BrokenTurnTests
 {
     [Fact]
-    public void Malformed_command_stops_the_replica_and_requests_already_decided_get_responses()
+    public void Malformed_command_stops_the_replica_but_responses_that_were_already_computed_are_still_returned()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         var query = new QueryTicket(new Query { GetLock = new GetLock { Name = "a" }, Serializable = true });
@@ -39,7 +40,7 @@ public sealed class BrokenTurnTests
     }
 
     [Fact]
-    public void Command_whose_apply_throws_and_later_commands_return_OutcomeUnknown()
+    public void Exception_while_applying_a_command_returns_OutcomeUnknown_for_it_and_for_all_later_commands()
     {
         var peer = new MachineUnderTest(new ConfState { Voters = [new(1)] });
         peer.Elect(voter: 0);

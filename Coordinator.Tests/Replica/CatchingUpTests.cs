@@ -8,10 +8,11 @@ public sealed class CatchingUpTests
     private static readonly PeerId Slow = new(3);
 
     /// <summary>
-    /// Otherwise, the follower would receive one snapshot after another for as long as the write load is high.
+    /// The leader must retain the log entries that follow a snapshot while it sends that snapshot. Otherwise, the
+    /// follower would receive one snapshot after another for as long as the write load is high.
     /// </summary>
     [Fact]
-    public void Log_after_a_snapshot_in_transfer_is_retained_regardless_of_how_many_small_writes_follow()
+    public void Leader_retains_the_log_after_a_snapshot_that_it_is_sending_even_if_many_writes_follow()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { SnapshotEntries = 50, TailEntries = 10 });
         // The slow follower's log is empty.

@@ -4,13 +4,17 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests how much of the log is retained below a snapshot and how much one write removes.</summary>
+/// <summary>
+/// Tests how many log entries before a snapshot are retained, and how many entries one storage write removes.
+/// </summary>
 public sealed class CompactionTests
 {
     private const int Entries = 100;
     private const int Snapshot = 90;
 
-    /// <summary>The size that the pipeline counts for an entry with 968 bytes of data.</summary>
+    /// <summary>
+    /// The size in bytes that <see cref="WritePipeline"/> counts for a log entry with 968 bytes of data.
+    /// </summary>
     private const int EntryBytes = 1_000;
 
     [Theory]
@@ -19,7 +23,7 @@ public sealed class CompactionTests
     [InlineData(20, 5, 85)]
     [InlineData(20, 0, 90)]
     [InlineData(90, 1_000, 0)]
-    public void The_tail_for_slow_followers_is_bounded_by_entries_and_by_bytes(int tail, int tailOfBytes, long compacted) => Assert.Equal(
+    public void The_log_retained_for_slow_followers_is_limited_by_entry_count_and_by_size(int tail, int tailOfBytes, long compacted) => Assert.Equal(
         compacted,
         Compact(new ReplicaOptions { TailEntries = tail, TailBytes = tailOfBytes * EntryBytes }).LastOrDefault());
 

@@ -12,8 +12,8 @@ public sealed class CrowdedLeaderTests
     private static readonly ConfState Alone = new() { Voters = [new(1)] };
 
     /// <summary>
-    /// Regression test for rule 11. A session expired despite a timely keep-alive because another entry's timestamp was
-    /// proposed first.
+    /// A session must not expire if its keep-alive arrived in time. That could happen if the leader first proposed
+    /// another entry with a later timestamp (safety rule 11).
     /// </summary>
     [Fact]
     public void Timely_keep_alive_is_proposed_before_any_timestamp_that_could_expire_its_session()
@@ -44,7 +44,7 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void Batched_lease_renewals_are_proposed_before_any_timestamp_that_could_expire_them()
+    public void Queued_lease_renewals_are_proposed_before_any_timestamp_that_could_expire_their_leases()
     {
         var peer = new MachineUnderTest(Alone);
         peer.Elect(voter: 0);
@@ -76,7 +76,7 @@ public sealed class CrowdedLeaderTests
     [Theory]
     [InlineData(600)]
     [InlineData(985)]
-    public void Release_is_proposed_even_when_puts_are_rejected_as_overloaded(int underWay)
+    public void Lock_release_is_proposed_even_when_configuration_writes_are_rejected_as_overloaded(int underWay)
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { UncommittedBytesMax = 1_000 });
         peer.Turn(machine => machine.Submit(Put(underWay)));
@@ -100,7 +100,10 @@ public sealed class CrowdedLeaderTests
         Assert.DoesNotContain(peer.Completed, done => done.Ticket == release);
     }
 
-    /// <summary>The leader proposes nothing during a leadership transfer.</summary>
+    /// <summary>
+    /// The leader rejects all writes during a leadership transfer, so it must not start a transfer to a voter that is
+    /// far behind.
+    /// </summary>
     [Fact]
     public void Leadership_transfers_to_a_lagging_voter_only_after_it_catches_up()
     {
@@ -121,7 +124,7 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void Writes_are_accepted_at_least_half_the_time_while_a_transfer_keeps_failing()
+    public void Writes_are_accepted_at_least_half_the_time_while_a_leadership_transfer_keeps_failing()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions());
         Acknowledge(peer, 3);
@@ -130,8 +133,8 @@ public sealed class CrowdedLeaderTests
     }
 
     /// <summary>
-    /// Requests a transfer and submits a write on each tick, and counts the rejected writes. Voter 2 acknowledges each
-    /// write.
+    /// On each tick, requests a leadership transfer and submits a write, and counts the rejected writes. Voter 2
+    /// acknowledges each write.
     /// </summary>
     private static void Refusals(MachineUnderTest peer, PeerId to, int ticks, out int refused)
     {

@@ -10,7 +10,7 @@ public sealed class EpochGateTests
     private static GatedItem Item() => new(null, new ReadRound(1, 0, []));
 
     [Fact]
-    public void A_read_that_began_before_an_item_was_added_does_not_release_it()
+    public void An_epoch_read_that_began_before_an_item_was_added_to_the_gate_does_not_release_that_item()
     {
         _gate.ReadBegins(nowUs: 1);
         _gate.Add(Item());
@@ -22,7 +22,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void Fenced_write_that_began_after_an_item_was_added_releases_it()
+    public void A_confirmed_write_releases_only_the_items_that_were_added_to_the_gate_before_it_began()
     {
         _gate.Add(Item());
         _gate.WriteBegins(nowUs: 1);
@@ -32,7 +32,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void Failed_read_releases_nothing_and_leaves_the_item_for_the_next_read()
+    public void A_failed_epoch_read_leaves_the_waiting_items_in_the_gate()
     {
         _gate.Add(Item());
         _gate.ReadBegins(nowUs: 1);
@@ -64,7 +64,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void Overflow_drops_the_oldest_items_and_releases_only_those_covered_by_the_read()
+    public void A_full_gate_drops_its_oldest_items_and_an_epoch_read_still_releases_only_items_added_before_it()
     {
         for (int i = 0; i < 5_000; i++)
             _gate.Add(Item());

@@ -3,7 +3,9 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests a replica that defers to another replica in the first election.</summary>
+/// <summary>
+/// Tests a replica that delays its own campaign, so that another replica can win the group's first election.
+/// </summary>
 public sealed class FirstElectionTests
 {
     private const int LeftElections = 20;

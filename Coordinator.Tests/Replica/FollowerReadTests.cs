@@ -5,7 +5,7 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests linearizable reads that a follower serves locally at an index confirmed by the leader (Raft §6.4, rule 6).
+/// Tests linearizable reads that a follower serves locally at an index confirmed by the leader (Raft §6.4, safety rule 6).
 /// </summary>
 public sealed class FollowerReadTests
 {
@@ -13,7 +13,7 @@ public sealed class FollowerReadTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void Leader_responds_to_a_follower_only_after_reading_its_own_epoch()
+    public void Leader_confirms_a_followers_read_only_after_verifying_its_own_epoch_in_storage()
     {
         MachineUnderTest peer = LeaderThatAQuorumConfirmsForAFollower();
 
@@ -26,7 +26,7 @@ public sealed class FollowerReadTests
     }
 
     [Fact]
-    public void Fenced_leader_does_not_respond_to_a_follower()
+    public void Leader_that_was_replaced_by_a_newer_activation_does_not_confirm_a_followers_read()
     {
         MachineUnderTest peer = LeaderThatAQuorumConfirmsForAFollower();
 

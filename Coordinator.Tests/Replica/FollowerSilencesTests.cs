@@ -12,7 +12,7 @@ public sealed class FollowerSilencesTests
     private readonly FollowerSilences _silences = new(BaseUs);
 
     [Fact]
-    public void Silent_follower_is_reported_at_one_two_four_and_eight_times_the_base_interval()
+    public void Unresponsive_follower_is_reported_at_one_two_four_and_eight_times_the_base_interval()
     {
         List<long> reported = [];
         for (long nowUs = 0; nowUs <= 10 * BaseUs; nowUs += 100)
@@ -31,7 +31,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void Recovered_follower_is_reported_once_and_its_silence_timer_resets()
+    public void Follower_that_responds_again_is_reported_as_recovered_once_and_its_timer_restarts()
     {
         _silences.Check(Follower, null, 0);
         Assert.IsType<ReplicaWarning.FollowerSilent>(_silences.Check(Follower, null, 3 * BaseUs));
@@ -41,7 +41,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void Leader_that_was_paused_reports_the_whole_silence_once()
+    public void Leader_that_was_paused_reports_an_unresponsive_follower_only_once_for_the_whole_pause()
     {
         _silences.Check(Follower, null, 0);
         Assert.Equal(new ReplicaWarning.FollowerSilent(Follower, 9 * BaseUs), _silences.Check(Follower, null, 9 * BaseUs));
@@ -50,7 +50,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void New_leader_measures_silence_from_the_start_of_its_term()
+    public void New_leader_measures_how_long_a_follower_is_unresponsive_from_the_start_of_its_term()
     {
         _silences.Check(Follower, null, 0);
         _silences.Reset();

@@ -11,7 +11,7 @@ public sealed class FullConfigurationTests
         new ConfState { Voters = [new(1)] }, new ReplicaOptions { ConfigurationBytesMax = 1000 });
 
     [Fact]
-    public void Full_configuration_rejects_puts_until_a_key_is_deleted()
+    public void Configuration_at_its_size_limit_rejects_new_keys_until_a_key_is_deleted()
     {
         _peer.Elect(voter: 0);
         long session = Do(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } }).SessionId;
@@ -63,7 +63,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void Client_can_create_a_session_in_a_full_group_to_free_space()
+    public void Client_can_create_a_session_in_a_group_at_its_size_limit_in_order_to_delete_keys()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 32_000 });
         peer.Elect(voter: 0);
@@ -77,7 +77,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void Full_group_does_not_treat_a_retried_wait_as_new_after_its_response_was_evicted()
+    public void Group_at_its_size_limit_does_not_reject_the_retry_of_an_acquire_request_that_is_still_queued()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 3000 });
         peer.Elect(voter: 0);
@@ -92,7 +92,8 @@ public sealed class FullConfigurationTests
             Do(peer, new Command { SessionId = session, RequestId = request, AnsweredBelow = request, PutConfig = Put($"{request}") });
 
         Assert.Equal(ErrorCode.ConfigurationFull, Do(peer, new Command { PutConfig = Put("d") }).Error);
-        // The acquire is still queued. A caller that was rejected for lack of room would be granted the lock without knowing it.
+        // The original acquire request is still queued, so its retry must not be rejected because the group is full.
+        // The caller would otherwise be granted the lock later without knowing it.
         peer.Completed.Clear();
         CommandTicket repeat = MachineUnderTest.Ticket(wait);
         peer.Turn(machine => machine.Submit(repeat));

@@ -4,15 +4,15 @@ using Coordinator.Replica.Instances;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests how the leader's silo tracks the instances that watch settings, and when it reports that a release must be
-/// dropped.
+/// Tests how the leader's silo tracks the application instances that watch settings, and when it reports that a rollout
+/// must be dropped.
 /// </summary>
 public sealed class InstanceTableTests
 {
     private readonly InstanceTable _table = new();
 
     [Fact]
-    public void Identical_reports_are_aggregated_and_silent_instances_are_removed()
+    public void Identical_reports_are_aggregated_and_instances_that_stop_reporting_are_removed()
     {
         for (int i = 0; i < 3000; i++)
             _table.Take(Report($"web-{i}", revision: i < 2999 ? 7 : 6), term: 1, nowMs: 0);
@@ -32,7 +32,7 @@ public sealed class InstanceTableTests
     }
 
     [Fact]
-    public void Release_fails_when_an_instance_reports_a_problem_or_goes_silent_during_its_trial()
+    public void Rollout_fails_when_an_instance_reports_a_problem_or_stops_reporting_during_the_trial_period()
     {
         _table.Take(Report("well", new InstanceRelease { Id = "a", Key = "~releases/app/~release" }), term: 1, nowMs: 0);
         InstanceReports answer = _table.Take(Report("ill", new InstanceRelease { Id = "a", Key = "~releases/app/~release", Problem = "It is unhealthy." }), term: 1, nowMs: 10);
@@ -48,7 +48,7 @@ public sealed class InstanceTableTests
     }
 
     [Fact]
-    public void Instance_that_shuts_down_gracefully_does_not_fail_its_release()
+    public void Instance_that_shuts_down_gracefully_does_not_fail_its_rollout()
     {
         ReportInstance trying = Report("web", new InstanceRelease { Id = "a", Key = "k", OnTrial = true });
         _table.Take(trying, term: 1, nowMs: 0);

@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests the wall clock of the leader's silo. Its only effect is to delay a run until it is due, regardless of an
-/// instance's clock.
+/// Tests how jobs use the wall clock of the leader's silo. That clock only prevents a job run from starting before it
+/// is due, regardless of an application instance's clock.
 /// </summary>
 public sealed class JobClockTests
 {
@@ -37,7 +37,7 @@ public sealed class JobClockTests
         CommandResult granted = Do(claim);
         Assert.Equal((Outcome.Granted, Start + 1), (granted.Outcome, Job().Run.StartedUnixMs));
 
-        // The response was lost, and the next leader's clock is behind.
+        // Simulate a retry after a lost response that reaches a new leader whose clock is behind.
         _peer.UnixMs = Start - 1;
         Assert.Equal(granted.Token, Do(claim).Token);
 
@@ -55,7 +55,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Warning_is_raised_when_an_earlier_clock_was_far_ahead()
+    public void Warning_is_raised_when_a_job_was_registered_under_a_clock_that_was_far_ahead()
     {
         _peer.UnixMs = Start - 60_001;
         Do(new Command { SessionId = _session, PutJob = new PutJob { Name = "j", Schedule = "s" } });
@@ -64,7 +64,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Holder_of_a_run_gets_LockAlreadyHeld_even_after_the_clock_moves_backward()
+    public void Session_that_is_running_a_job_gets_LockAlreadyHeld_even_after_the_clock_moves_backward()
     {
         _peer.UnixMs = Start + 1;
         CommandResult granted = Do(Claim(Start + 1, request: 1));

@@ -46,7 +46,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Missed_changes_are_delivered_by_any_replica_and_after_a_snapshot()
+    public void Job_changes_between_watch_requests_are_delivered_even_after_the_replica_installs_a_snapshot()
     {
         var position = new WatchPosition(Jobs(_a));
         WatchTicket first = _peer.Submit(position.Next());
@@ -133,7 +133,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Session_without_jobs_receives_an_empty_page_and_then_waits()
+    public void Job_watch_of_a_session_without_jobs_returns_an_empty_result_and_then_waits()
     {
         long idle = _peer.CreateSession();
         _peer.CatchUp();
@@ -145,7 +145,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Many_jobs_are_split_across_pages_without_duplicates()
+    public void Many_jobs_are_split_across_several_watch_responses_without_duplicates()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 300 });
         long session = peer.CreateSession();

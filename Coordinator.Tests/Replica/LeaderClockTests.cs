@@ -87,7 +87,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void Continues_from_its_own_last_reading()
+    public void Reelected_leader_continues_from_the_last_clock_value_of_its_previous_term()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 20_000, quorumHeardUs: 20_000, oldestAppendUs: null);
@@ -96,9 +96,12 @@ public sealed class LeaderClockTests
         Assert.Equal(21_000, _clock.ValueUs);
     }
 
-    /// <summary>A later leader may have missed the reading, so that leader's renewals have lower timestamps.</summary>
+    /// <summary>
+    /// A clock value heard from an earlier leader must be ignored if a later leader has written to the log. That later
+    /// leader might not have heard the value, so its renewals can have lower timestamps.
+    /// </summary>
     [Fact]
-    public void Reading_is_used_only_if_the_log_ends_in_the_same_term()
+    public void Clock_value_heard_from_a_leader_is_used_only_if_the_log_ends_in_that_leaders_term()
     {
         _clock.Hear(new Term(1), 5_000_000);
         _clock.Start(new Term(3), lastTerm: new Term(2), highestStampUs: 1_000, nowUs: 0);

@@ -4,7 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that the log time a replica learned before it became leader is persisted and outlives its term.
+/// Verifies that a new leader writes the log time that it learned as a follower to the log, so that this time is not
+/// lost when its term ends.
 /// </summary>
 public sealed class LeadersFirstStampTests
 {
@@ -29,7 +30,8 @@ public sealed class LeadersFirstStampTests
     }
 
     /// <summary>
-    /// Otherwise, the next leader, which has applied the keep-alive, would start further ahead than real time allows.
+    /// The new leader must continue from the time in the keep-alive. Otherwise, the next leader, which has applied that
+    /// keep-alive, would start with a log time that has advanced faster than real time.
     /// </summary>
     [Fact]
     public void New_leader_continues_from_an_unapplied_keep_alive_in_its_log()
@@ -43,11 +45,11 @@ public sealed class LeadersFirstStampTests
     }
 
     /// <summary>
-    /// An intermediate leader had applied only the first entry and did not know about the keep-alive. It kept the
-    /// session alive using its own clock.
+    /// A leader of an intermediate term had applied only the first entry and did not know about the first keep-alive.
+    /// It kept the session alive using its own clock, which showed an earlier time.
     /// </summary>
     [Fact]
-    public void New_leader_ignores_a_keep_alive_if_a_later_leader_started_at_a_lower_time()
+    public void New_leader_ignores_the_time_of_a_keep_alive_if_a_later_leader_started_at_an_earlier_time()
     {
         const long LaterLeadersUs = HeardUs / 5;
         long[] stamps = StampsAfter(

@@ -13,7 +13,7 @@ public sealed class LeadersTimeOfDayTests
     [Theory]
     [InlineData(FeatureLevels.TimesOfDay - 1, 7)]
     [InlineData(FeatureLevels.TimesOfDay, 1_797_905_580_000)]
-    public void Leaders_wall_clock_replaces_the_senders_once_the_feature_level_allows_it(int level, long expected)
+    public void Leader_replaces_the_wall_clock_time_in_a_command_with_its_own_once_the_feature_level_allows_it(int level, long expected)
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: level) { UnixMs = 1_797_905_580_000 };
         peer.Elect(voter: 0);
@@ -25,7 +25,7 @@ public sealed class LeadersTimeOfDayTests
         Assert.Equal(7, ticket.Command.UnixMs);
         peer.WriteAll();
 
-        // This replica applied the same value that other replicas read from the log.
+        // This replica applied the leader's time, which is the same value that other replicas read from the log.
         Assert.Equal(ErrorCode.Ok, peer.Completed.Single(done => done.Ticket == ticket).Answer.Result.Error);
         Assert.Equal(level >= FeatureLevels.TimesOfDay ? expected : 0, peer.Machine.State.UnixMs);
     }

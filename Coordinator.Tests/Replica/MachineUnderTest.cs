@@ -7,7 +7,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Drives the replica machine of peer 1 manually. The test acts as the other peers and the database.</summary>
+/// <summary>
+/// Drives the <see cref="ReplicaMachine"/> of peer 1 manually. The test plays the roles of the other peers and of the
+/// database.
+/// </summary>
 internal sealed class MachineUnderTest
 {
     public const long FirstIndex = 11;
@@ -20,8 +23,9 @@ internal sealed class MachineUnderTest
     private readonly StoredSnapshot _snapshot;
     private long _nowUs = 1;
 
+    /// <summary>Creates the replica of peer 1.</summary>
     /// <param name="evidence">
-    /// The evidence that the machine checks its storage against, or null to skip the check.
+    /// The information that the replica uses to detect rolled-back storage, or null to skip that check.
     /// </param>
     /// <param name="stored">Modifies the default stored state.</param>
     public MachineUnderTest(
@@ -56,7 +60,8 @@ internal sealed class MachineUnderTest
     public ReplicaMachine Machine { get; }
 
     /// <summary>
-    /// The report that each other peer attaches to its messages. A peer that is not listed supports all feature levels.
+    /// The feature level and state hash that each other peer reports in its messages. A peer that is not listed
+    /// supports all feature levels.
     /// </summary>
     public Dictionary<PeerId, PeerReport> Reports { get; } = [];
 
@@ -67,12 +72,14 @@ internal sealed class MachineUnderTest
 
     public List<ReplicaWarning> Warnings { get; } = [];
 
-    /// <summary>The effects of the last turn.</summary>
+    /// <summary>
+    /// The outputs of the replica's last processing step (turn), such as messages to send and entries to store.
+    /// </summary>
     public ReplicaEffects Effects { get; private set; } = new();
 
     public PeerWrite? Write { get; private set; }
 
-    /// <summary>The entries of all writes that the machine has started.</summary>
+    /// <summary>The log entries of all database writes that the replica has started.</summary>
     public List<Entry> Written { get; } = [];
 
     public LoadedPeer Loaded(long epoch, HardState hardState, params Entry[] entries) => new(
@@ -86,7 +93,7 @@ internal sealed class MachineUnderTest
     /// <summary>The silo's wall-clock time.</summary>
     public long UnixMs { get; set; } = 1_700_000_000_000;
 
-    /// <summary>Advances the time and runs one turn.</summary>
+    /// <summary>Advances the time and runs one processing step (turn) of the replica.</summary>
     public void Turn(Action<ReplicaMachine>? input = null, long afterUs = 1)
     {
         Machine.BeginTurn(_nowUs += afterUs, UnixMs);
@@ -123,8 +130,8 @@ internal sealed class MachineUnderTest
     }
 
     /// <summary>
-    /// Ends the pending write with an unknown outcome and reactivates the machine with <paramref name="loaded"/> as the
-    /// stored state.
+    /// Ends the pending database write with an unknown outcome, and then reactivates the replica with
+    /// <paramref name="loaded"/> as its stored state.
     /// </summary>
     public void LoseWrite(LoadedPeer loaded)
     {

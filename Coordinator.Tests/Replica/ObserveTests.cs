@@ -45,7 +45,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void Change_that_is_reverted_before_it_is_observed_may_be_skipped()
+    public void Leader_change_that_is_reverted_before_the_observer_is_served_may_be_skipped()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();
@@ -85,7 +85,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void Session_receives_all_of_its_grants_in_acquire_order()
+    public void Session_watch_lists_all_locks_of_the_session_in_the_order_they_were_acquired()
     {
         long session = _peer.CreateSession();
         _peer.Commit(InSession(session, new Command { RequestId = 1, AcquireLock = new AcquireLock { Name = "z" } }));
@@ -146,7 +146,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void A_notice_survives_a_snapshot()
+    public void Session_is_notified_of_a_forced_release_that_the_replica_learns_from_a_snapshot()
     {
         long session = _peer.CreateSession();
         _peer.Commit(InSession(session, new Command { AcquireLock = new AcquireLock { Name = "a" } }));

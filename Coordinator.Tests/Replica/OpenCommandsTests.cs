@@ -20,7 +20,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void A_ticket_matches_the_entry_with_its_index_and_its_term()
+    public void Pending_command_is_matched_by_the_applied_entry_with_the_same_index_and_term()
     {
         CommandTicket ticket = Appended(5, One);
         Assert.Null(_open.Match(4, One, _lost));
@@ -29,7 +29,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Ticket_is_lost_when_a_different_term_is_applied_at_its_index()
+    public void Pending_command_is_lost_when_an_entry_of_a_different_term_is_applied_at_its_index()
     {
         CommandTicket ticket = Appended(5, One);
         Assert.Null(_open.Match(5, Two, _lost));
@@ -37,7 +37,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void New_leader_keeps_only_the_tickets_that_are_in_its_log()
+    public void New_leader_keeps_only_the_pending_commands_that_are_in_its_log()
     {
         CommandTicket kept = Appended(5, One);
         CommandTicket gone = Appended(6, One);
@@ -47,7 +47,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Overdue_ticket_completes_once_and_its_entry_is_applied_without_it()
+    public void Command_that_timed_out_is_not_completed_again_when_its_entry_is_applied()
     {
         CommandTicket ticket = Appended(5, One);
         _open.TakeOverdue(100, _lost);
@@ -57,7 +57,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void Ticket_that_awaits_the_decision_completes_when_its_entry_is_applied_however_late()
+    public void Command_with_AwaitsDecision_does_not_time_out_and_completes_when_its_entry_is_applied()
     {
         CommandTicket told = Appended(5, One);
         CommandTicket patient = Appended(6, One);
@@ -70,7 +70,7 @@ public sealed class OpenCommandsTests
     }
 
     [Fact]
-    public void All_remaining_waiters_for_an_acquire_are_notified_when_it_ends()
+    public void All_callers_that_still_wait_for_an_acquire_request_are_notified_when_the_wait_ends()
     {
         CommandTicket first = Appended(5, One);
         CommandTicket repeated = Appended(8, One);

@@ -23,7 +23,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void Caller_that_must_undo_an_acquire_receives_its_outcome_however_late()
+    public void Acquire_request_with_AwaitsDecision_receives_its_outcome_even_after_the_command_timeout()
     {
         CommandTicket told = Submit(Acquire("a"));
         CommandTicket undoing = Submit(Acquire("b"));
@@ -57,7 +57,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void Waiter_on_a_replica_without_its_database_gets_OutcomeUnknown_once_the_group_moves_on()
+    public void Lock_wait_on_a_suspended_replica_fails_with_OutcomeUnknown_when_the_group_commits_without_it()
     {
         CommandTicket create = Submit(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } });
         Acknowledge();
@@ -71,10 +71,11 @@ public sealed class OverdueCommandTests
         _peer.Turn(machine => machine.Halt(ServiceState.Suspended, "suspended by the test"));
         long applied = _peer.Machine.GetStatus().AppliedIndex;
 
-        // As long as the group commits nothing, the waiter misses nothing.
+        // While the group commits nothing, the suspended replica cannot miss a grant, so the request keeps waiting.
         Wait(2 * Options.CommandTimeoutUs, applied);
         Assert.Null(AnswerOf(waiting));
-        // Most database outages are short, and the replica then learns what was committed.
+        // Once the group commits without this replica, the request still waits for a while. Most database outages are
+        // short, and the replica then catches up.
         Wait(Options.CommandTimeoutUs / 2, applied + 1);
         Assert.Null(AnswerOf(waiting));
         Wait(Options.CommandTimeoutUs, applied + 1);
@@ -82,7 +83,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public async Task Unrepeatable_acquire_is_undone_when_it_is_granted_after_the_caller_got_OutcomeUnknown()
+    public async Task Lock_that_is_granted_after_the_caller_got_OutcomeUnknown_is_released_if_the_caller_cannot_retry()
     {
         var undone = new TaskCompletionSource<Command>(TaskCreationOptions.RunContinuationsAsynchronously);
         var waiter = new GrantWaiter(
@@ -109,7 +110,9 @@ public sealed class OverdueCommandTests
         Assert.True(undoing.CancelWait.ReleaseIfGranted);
     }
 
-    /// <summary>Completes the future if the machine has a response for it, as the peer's loop does.</summary>
+    /// <summary>
+    /// Completes the future if the replica has produced a response for it, as the production peer loop does.
+    /// </summary>
     private void Tell(CommandFuture future)
     {
         if (_peer.Completed.SingleOrDefault(done => done.Ticket == future).Answer is { } answer)

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests the checks on a membership change that only the leader and the driver can make. The state machine tests cover
-/// the resulting membership.
+/// Tests the checks that the leader makes before it proposes a membership change. The state machine tests cover the
+/// resulting membership.
 /// </summary>
 public sealed class PeerChangeTests
 {
@@ -43,7 +43,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(true, ErrorCode.Ok)]
     [InlineData(false, ErrorCode.QuorumAtRisk)]
-    public void New_leader_waits_to_hear_from_a_voter_that_the_new_quorum_needs(bool answers, ErrorCode outcome)
+    public void New_leader_delays_a_membership_change_until_a_voter_needed_for_the_new_quorum_responds(bool answers, ErrorCode outcome)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -66,7 +66,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(false, null)]
     [InlineData(true, ErrorCode.QuorumAtRisk)]
-    public void Leader_without_recent_responses_adds_a_learner_but_not_a_voter(bool voter, ErrorCode? refusal)
+    public void Leader_without_recent_responses_from_its_followers_can_add_a_learner_but_not_a_voter(bool voter, ErrorCode? refusal)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -173,7 +173,8 @@ public sealed class PeerChangeTests
         Add = new AddPeer { PeerId = Stranger.Value, StorageId = ByteString.CopyFrom(MachineUnderTest.StorageIdOf(Stranger).ToByteArray(bigEndian: true)), Silo = "silo", Voter = voter },
     };
 
-    /// <returns>The error if the change was rejected immediately, or null if it was proposed.</returns>
+    /// <summary>Submits a membership change.</summary>
+    /// <returns>The error if the change was rejected immediately, otherwise null.</returns>
     private static ErrorCode? Change(MachineUnderTest peer, PeerChange change, long afterUs = 1)
     {
         CommandTicket ticket = MachineUnderTest.Ticket(new Command { ChangePeers = new ChangePeers { Changes = { change } } });

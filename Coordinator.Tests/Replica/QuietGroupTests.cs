@@ -7,7 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests log time in a group that writes nothing (rules 10 and 12), as seen by the next leader and by query responses.
+/// Tests how log time advances in a Raft group that writes no entries, as seen by the next leader and in query
+/// responses (safety rules 10 and 12).
 /// </summary>
 public sealed class QuietGroupTests
 {
@@ -18,7 +19,7 @@ public sealed class QuietGroupTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void New_leader_promptly_expires_a_session_that_was_almost_due_under_the_previous_leader()
+    public void New_leader_promptly_expires_a_session_that_had_almost_expired_under_the_previous_leader()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         Term term = peer.Machine.Raft.Term;
@@ -45,7 +46,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void Query_reports_current_held_and_remaining_times_without_a_write()
+    public void Query_reports_the_current_held_and_remaining_time_of_a_lease_without_writing_to_the_log()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         peer.Elect(voter: 2);
@@ -80,7 +81,7 @@ public sealed class QuietGroupTests
     }
 
     [Fact]
-    public void Rejection_message_for_a_lease_refers_to_a_lease()
+    public void Rejection_message_for_a_held_lease_uses_the_word_lease()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options);
         peer.Elect(voter: 2);

@@ -8,8 +8,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests when a leader raises the group's feature level, and how a server version that does not support the level
-/// behaves (rule 25).
+/// Tests when a leader raises the group's feature level, and how a server version that does not support the new level
+/// behaves (safety rule 25).
 /// </summary>
 public sealed class RaiseLevelTests
 {
@@ -40,7 +40,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void Raise_is_rejected_while_a_member_does_not_respond()
+    public void Feature_level_upgrade_is_rejected_while_a_member_does_not_respond()
     {
         MachineUnderTest peer = Leader(WithLearner);
         Hear(peer, New);
@@ -57,7 +57,7 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void Level_reported_by_an_earlier_activation_is_ignored()
+    public void Feature_level_that_a_peer_reported_before_its_restart_is_ignored()
     {
         var peer = new MachineUnderTest(WithLearner, featureLevel: FeatureLevels.First);
         Hear(peer, New);
@@ -80,9 +80,10 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void Replica_stops_before_applying_a_raise_to_an_unsupported_level()
+    public void Replica_stops_instead_of_applying_an_upgrade_to_a_feature_level_that_it_does_not_support()
     {
-        // The silo was downgraded to the previous version while the raise was in flight.
+        // The silo was downgraded to the previous version while the feature level upgrade was in the log but not yet
+        // committed.
         var raise = new Entry(new Term(1), MachineUnderTest.FirstIndex, EntryType.Normal, Raise().Payload);
         var peer = new MachineUnderTest(
             new ConfState { Voters = [new(1), new(2)] }, OldProgram, FeatureLevels.First, stored: loaded => loaded with { Entries = [raise] });

@@ -5,11 +5,12 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests how a replica behaves after a write with an unknown outcome (rule 4).</summary>
+/// <summary>Tests how a replica behaves after a database write whose outcome is unknown (safety rule 4).</summary>
 public sealed class ReactivationTests
 {
-    // Another peer may have received the entry and may become the leader later. Only a different committed entry at
-    // the same index proves that the command did not take effect (Raft §5.4.2, figure 8).
+    // The command is missing from this peer's log, but another peer may have received it and may become the leader
+    // later. Only a different committed entry at the same index proves that the command did not take effect (Raft
+    // §5.4.2, figure 8).
     [Fact]
     public void Command_missing_from_the_log_of_the_new_leader_has_an_unknown_outcome()
     {

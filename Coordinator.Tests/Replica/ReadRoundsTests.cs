@@ -16,7 +16,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void Read_that_arrives_during_a_round_waits_for_the_next_round()
+    public void Read_that_arrives_during_a_ReadIndex_round_waits_for_the_next_round()
     {
         QueryTicket first = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -26,7 +26,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void Round_is_served_once_quorum_and_epoch_are_confirmed_and_its_index_is_applied()
+    public void Reads_are_served_once_the_quorum_and_storage_epoch_are_confirmed_and_the_read_index_is_applied()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -41,7 +41,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void Overdue_round_is_retried_and_a_late_response_still_serves_its_reads()
+    public void ReadIndex_round_that_times_out_is_retried_and_a_late_response_still_serves_its_reads()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -58,7 +58,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void New_leader_restarts_the_round_that_it_began_as_a_follower()
+    public void New_leader_restarts_the_ReadIndex_round_that_it_began_as_a_follower()
     {
         QueryTicket ticket = Add();
         ReadRound asFollower = _rounds.TryBegin(0)!;

@@ -5,11 +5,13 @@ using Coordinator.Tests.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Verifies that released API members that the product no longer calls still work.</summary>
+/// <summary>
+/// Verifies that public API members from earlier releases still work, although the product no longer calls them.
+/// </summary>
 public sealed class ReleasedOverloadTests
 {
     [Fact]
-    public void Host_without_a_wall_clock_can_store_snapshots_as_single_buffers()
+    public void Earlier_overloads_of_BeginTurn_and_SnapshotWritten_can_still_store_a_snapshot()
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, new ReplicaOptions { SnapshotEntries = 1 });
         peer.Elect(voter: 0);

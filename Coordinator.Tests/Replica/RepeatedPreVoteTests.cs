@@ -18,7 +18,8 @@ public sealed class RepeatedPreVoteTests
         Assert.Equal(1, Asked());
         Pass(Options.ElectionTicks - 1);
         Assert.Equal(4, Asked());
-        // After that, a peer that cannot reach the others sends pre-votes only at the normal rate.
+        // After the initial retries, a peer that cannot reach the other peers sends pre-votes only once per election
+        // timeout.
         Pass(10 * Options.ElectionTicks);
         Assert.InRange(Asked(), 5, 10);
     }

@@ -5,7 +5,8 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests quiescence (rule 24): when a peer quiesces, what wakes it, and how the quiesced time is counted.
+/// Tests how an idle Raft group quiesces, that is, stops sending messages (safety rule 24). The tests cover when a peer
+/// quiesces, what wakes it, and how the idle period is added to log time.
 /// </summary>
 public sealed class RestTests
 {
@@ -16,7 +17,7 @@ public sealed class RestTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void Leader_requests_quiescence_and_quiesces_when_all_followers_agree()
+    public void Idle_leader_stops_sending_messages_once_all_followers_agree_to_quiesce()
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
@@ -79,7 +80,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void Read_after_quiescence_waits_for_a_quorum_and_an_epoch_check()
+    public void Read_on_a_quiesced_leader_is_not_served_until_the_leader_has_checked_its_storage_epoch()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.Peer.Turn(machine => machine.Submit(new QueryTicket(new Query { GetConfig = new GetConfig { Key = "k" } })), afterUs: AsleepUs);
@@ -104,7 +105,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void First_timestamp_after_quiescence_includes_the_quiesced_time()
+    public void First_log_timestamp_after_an_idle_period_includes_the_time_that_the_group_was_idle()
     {
         Scene scene = Scene.OfLeader();
         scene.Execute(new Command { PutConfig = new PutConfig { Key = "k" } });
@@ -189,7 +190,8 @@ public sealed class RestTests
         }
 
         Assert.False(peer.Machine.IsQuiesced);
-        // Without this message from the follower, the leader would stay quiesced and send nothing.
+        // The follower must send a message to wake the leader, which would otherwise stay quiesced and send no
+        // heartbeats.
         Assert.Single(peer.Sent, sent => sent is { AtRest: false, Message: { Type: MessageType.HeartbeatResp, Context.IsEmpty: true } } && sent.To == Three);
         peer.Sent.Clear();
         for (int i = 0; i < Options.ElectionTicks - 1; i++)
@@ -291,7 +293,7 @@ public sealed class RestTests
 
         public ReplicaMachine Machine => Peer.Machine;
 
-        /// <summary>Gets a value indicating whether the latest heartbeats requested quiescence.</summary>
+        /// <summary>Whether the leader's latest heartbeats asked the followers to quiesce.</summary>
         public bool Asks { get; private set; }
 
         public PeerId Lagging { get; set; }

@@ -5,7 +5,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Verifies that no replica returns state older than what the caller has already seen (rule 23).</summary>
+/// <summary>Verifies that no replica returns state older than what the caller has already seen (safety rule 23).</summary>
 public sealed class SeenIndexTests
 {
     private const long Applied = MachineUnderTest.FirstIndex - 1;
@@ -63,7 +63,7 @@ public sealed class SeenIndexTests
     }
 
     [Fact]
-    public void Seen_index_beyond_the_log_of_the_group_is_reported_as_a_rollback()
+    public void Read_returns_RolledBack_if_the_caller_has_seen_an_index_beyond_the_end_of_the_log()
     {
         var alone = new MachineUnderTest(new ConfState { Voters = [new(1)] });
         alone.Elect(voter: 0);

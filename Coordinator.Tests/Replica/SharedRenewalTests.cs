@@ -6,8 +6,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that lease renewals submitted in the same turn share one log entry, and that callers receive the same
-/// responses as for separate entries.
+/// Verifies that lease renewals that the replica processes in one step share one log entry, and that callers receive
+/// the same responses as for separate entries.
 /// </summary>
 public sealed class SharedRenewalTests
 {
@@ -23,7 +23,7 @@ public sealed class SharedRenewalTests
     [Theory]
     [InlineData(FeatureLevels.LeasesKeptAlive, 1)]
     [InlineData(FeatureLevels.LeasesKeptAlive - 1, Leases)]
-    public void Batched_renewals_complete_like_single_renewals_after_commit_and_extend_their_leases(int level, int entries)
+    public void Batched_renewals_extend_their_leases_and_return_the_same_results_as_single_renewals(int level, int entries)
     {
         Begin(level);
         CommandTicket alone = Assert.Single(Submit(Renew(0)));
@@ -42,10 +42,11 @@ public sealed class SharedRenewalTests
     }
 
     /// <summary>
-    /// The renewal entries have no timestamps, so the next leader has no other source for the current log time.
+    /// Batched renewal entries carry no timestamp. After a crash of all peers, the next leader must still derive the
+    /// current log time from the log, so that leases expire neither early nor late.
     /// </summary>
     [Fact]
-    public void After_all_peers_crash_a_single_renewal_succeeds_and_the_other_leases_expire_on_time()
+    public void Leases_that_were_renewed_in_batches_expire_on_time_after_all_peers_crash()
     {
         Begin();
         for (int round = 0; round < 20; round++)
@@ -70,7 +71,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void Lease_that_ends_before_the_entry_is_applied_is_not_renewed()
+    public void Lease_that_is_released_before_the_batched_renewal_is_applied_is_not_renewed()
     {
         Begin();
         Submit(Release(3));
@@ -90,9 +91,11 @@ public sealed class SharedRenewalTests
         Assert.Equal((ErrorCode.LeaseNotFound, ErrorCode.Ok), (ResultOf(tickets[1]).Error, ResultOf(tickets[2]).Error));
     }
 
-    /// <summary>Verifies rule 28.</summary>
+    /// <summary>
+    /// Verifies that permissions are checked when a log entry is applied, not when it is submitted (safety rule 28).
+    /// </summary>
     [Fact]
-    public void Permission_revoked_before_the_entry_is_applied_denies_the_renewals()
+    public void Renewals_are_denied_if_the_permission_is_revoked_before_their_log_entry_is_applied()
     {
         Begin();
         Submit(new Command { Identity = Operator, PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } } });
@@ -104,7 +107,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void Renewals_from_an_identity_that_differs_from_the_owner_get_separate_entries()
+    public void Renewals_are_not_batched_if_the_callers_identity_differs_from_the_lease_owners()
     {
         Begin();
         Submit([.. RenewAll().Select(renewal => new Command(renewal) { Identity = new Identity(Owner) { Groups = { "new" } } })]);
@@ -113,7 +116,7 @@ public sealed class SharedRenewalTests
     }
 
     [Fact]
-    public void Every_renewal_fails_with_OutcomeUnknown_if_the_outcome_of_the_entry_is_unknown()
+    public void All_batched_renewals_fail_with_OutcomeUnknown_if_the_outcome_of_their_log_entry_is_unknown()
     {
         Begin();
         CommandTicket[] renewals = Submit(RenewAll());

@@ -42,8 +42,8 @@ public sealed class SlowStorageTests
             peer.Turn(machine => machine.Submit(MachineUnderTest.Put("stuck")));
         peer.Sent.Clear();
         long budgetUs = options.StorageBudgetElections * options.ElectionTimeoutUs;
-        // Either the log cannot be flushed, so epoch reads succeed but writes never complete, or the database does
-        // not respond at all.
+        // Simulate one of two failures. If isWriting is true, the database serves reads but never completes a write.
+        // Otherwise, the database does not respond at all.
         List<(long AtUs, MessageType Type)> sent = Run(peer, options, 4 * budgetUs, answersReads: isWriting);
 
         (long firstUs, _) = sent.First(one => one.Type == MessageType.TimeoutNow);

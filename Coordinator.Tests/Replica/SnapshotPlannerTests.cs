@@ -5,7 +5,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests when a snapshot is due. The larger the previous snapshot was, the more entries are required.
+/// Tests when a snapshot is due. The larger the previous snapshot was, the more log entries must be applied before the
+/// next one.
 /// </summary>
 public sealed class SnapshotPlannerTests
 {
@@ -36,7 +37,7 @@ public sealed class SnapshotPlannerTests
     }
 
     [Fact]
-    public void Entries_applied_by_an_earlier_activation_count_toward_the_next_snapshot() => Assert.True(new SnapshotPlanner(
+    public void Entries_applied_before_the_peer_was_reactivated_count_toward_the_next_snapshot() => Assert.True(new SnapshotPlanner(
         Options, new SnapshotPointer(1, 1, 100, new Term(1), 0, 0), epoch: 2, appliedIndex: 110).IsDue);
 
     private static SnapshotPlanner After(long lastBytes) =>

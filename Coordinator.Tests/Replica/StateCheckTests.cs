@@ -7,7 +7,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests which state hash is accepted as the group's, and how a replica with a different hash behaves (rule 9).
+/// Tests how replicas compare their state hashes. The tests cover which hash is accepted as correct and how a replica
+/// with a different hash behaves (safety rule 9).
 /// </summary>
 public sealed class StateCheckTests
 {
@@ -32,11 +33,11 @@ public sealed class StateCheckTests
     [InlineData("7 7 7 9 9", 0, true)]
     [InlineData("9 7 7 7 -", 7, false)]
     [InlineData("7 7 - 7 -", 0, false)]
-    public void Joint_configuration_requires_a_majority_for_the_hash_in_both_halves(string reports, ulong hash, bool disputed) =>
+    public void During_joint_consensus_a_hash_needs_a_majority_of_both_the_old_and_the_new_voters(string reports, ulong hash, bool disputed) =>
         IsJudged(Joint, reports, hash, disputed);
 
     [Fact]
-    public void Check_of_a_large_state_is_due_less_often()
+    public void State_hashes_are_compared_less_often_when_the_state_is_large()
     {
         var checks = new StateChecks(new ReplicaOptions());
         Assert.True(checks.IsDue(10_000, 1_000_000, bytes: 10_000_000));
@@ -45,7 +46,7 @@ public sealed class StateCheckTests
     }
 
     [Fact]
-    public void Dispute_ends_when_a_majority_agrees_in_a_later_check()
+    public void State_hash_dispute_ends_when_a_majority_agrees_in_a_later_comparison()
     {
         var checks = new StateChecks(new ReplicaOptions());
         checks.Judge(Three, peer => new CheckMarker(Check, (ulong)peer.Value));
@@ -114,7 +115,8 @@ public sealed class StateCheckTests
     }
 
     /// <summary>
-    /// Runs two checks. The other peers report their hashes for the first, and the second records the verified hash.
+    /// Runs two state hash comparisons. The other peers report their hashes for the first, and the log entry of the
+    /// second records the hash that the majority reported.
     /// </summary>
     private static void CheckAgainst(MachineUnderTest peer, Func<long, ulong, PeerReport> report, long[]? voters = null)
     {

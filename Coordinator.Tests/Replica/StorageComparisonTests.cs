@@ -7,7 +7,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests each clause of the storage comparison (rule 4) that a new activation performs before it participates.
+/// Tests each clause of safety rule 4: before a newly activated peer participates, it checks its storage for a rollback
+/// by comparing it with what the other peers have seen.
 /// </summary>
 public sealed class StorageComparisonTests
 {
@@ -34,8 +35,8 @@ public sealed class StorageComparisonTests
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
         Assert.DoesNotContain(Sent(peer), sent => sent.Type != MessageType.StorageQuestion);
 
-        // Once its epoch is in the marker file, the peer participates and processes the messages that arrived in the
-        // meantime.
+        // Once its epoch is in the durability marker file, the peer participates and processes the messages that
+        // arrived in the meantime.
         peer.Turn(machine => machine.WitnessRecorded(record.Mark));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.WriteAll();
@@ -68,7 +69,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Missing_write_that_another_peer_has_seen_quarantines_the_peer_and_the_marker_keeps_the_verdict()
+    public void A_lost_write_that_another_peer_has_seen_quarantines_the_peer_even_after_a_restart()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -115,7 +116,7 @@ public sealed class StorageComparisonTests
 
     [Theory]
     [MemberData(nameof(NotVouching))]
-    public void Without_a_matching_marker_all_voters_must_respond_and_a_new_timeline_alone_is_no_rollback(StorageWitness? file)
+    public void Without_a_matching_marker_the_peer_waits_for_all_voters_but_does_not_assume_a_rollback(StorageWitness? file)
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
@@ -158,7 +159,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Peer_that_becomes_reachable_later_is_queried_then()
+    public void A_peer_that_was_unreachable_is_queried_when_it_becomes_reachable()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
@@ -174,7 +175,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Storage_without_membership_queries_the_first_sender_and_then_all_voters_in_its_response()
+    public void A_peer_with_blank_storage_queries_the_first_peer_that_contacts_it_and_then_all_voters()
     {
         MachineUnderTest peer = Blank();
         peer.Turn(afterUs: 10 * Options.ElectionTimeoutUs);
@@ -226,7 +227,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Sightings_of_other_peers_are_stored_and_an_idle_group_still_writes_nothing()
+    public void Storage_positions_of_other_peers_are_stored_once_and_an_idle_group_then_writes_nothing()
     {
         MachineUnderTest peer = new(MachineUnderTest.ThreeVoters);
         Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9);
@@ -236,7 +237,7 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.WriteEnded(write.Epoch, WriteOutcome.Committed));
         for (int i = 0; i < 50; i++)
             Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9, afterUs: Options.LazyCommitUs / 4);
-        // This write promises nothing, so it does not cause the other peers to write either.
+        // No other peer depends on this write, so it does not cause the other peers to write either.
         Assert.Null(peer.TakeWrite());
         Assert.Equal(0, peer.Sent[^1].PromisedWriteSeq);
     }
@@ -244,7 +245,7 @@ public sealed class StorageComparisonTests
     private static StorageMark Mark(long epoch, long writeSeq) => new(MachineUnderTest.StorageIdOf(Self), epoch, writeSeq);
 
     /// <summary>
-    /// Creates a marker from the previous activation that records an earlier write than the latest one.
+    /// Creates a durability marker from the previous activation that records an earlier write than the latest one.
     /// </summary>
     private static StorageWitness File() => new(Mark(StoredEpoch - 1, StoredWrite - 10), Then);
 

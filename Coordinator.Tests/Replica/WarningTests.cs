@@ -6,8 +6,8 @@ namespace Coordinator.Tests.Replica;
 /// <summary>Tests the warnings that a leader reports to the operator.</summary>
 public sealed class WarningTests
 {
-    // The database never responds in these tests. Disable the storage budget, which would cause an unrelated
-    // warning.
+    // The database never responds in these tests. Disable the time limit for storage writes, which would cause an
+    // unrelated warning.
     private static readonly ReplicaOptions Options = new() { StorageBudgetElections = 0 };
 
     private readonly MachineUnderTest _test = new(MachineUnderTest.ThreeVoters, Options);

@@ -6,7 +6,7 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Runs watchers with random keys, prefixes, start revisions and page sizes on a replica that catches up through
+/// Runs watchers with random keys, prefixes, start revisions and batch sizes on a replica that catches up through log
 /// entries and snapshots. Each watcher must see the events of a simple reference list exactly once and in order.
 /// </summary>
 public sealed class WatchPropertyTests
@@ -186,8 +186,8 @@ public sealed class WatchPropertyTests
             _peer.Turn(machine => machine.Forget(watcher.Ticket));
         }
 
-        // A watch that is ahead of the replica starts a read round. The leader confirms the round, but the replica
-        // must still catch up.
+        // A watch that is ahead of the replica starts a ReadIndex request. The leader confirms the request, but the
+        // replica must still catch up.
         private void ReadPages(bool mayBeCompacted)
         {
             if (_peer.Peer.Sent.Any(sent => sent.Message.Type == MessageType.ReadIndex))
@@ -211,8 +211,8 @@ public sealed class WatchPropertyTests
                 Compacted++;
                 watcher.Position = page.CompactedRevision + 1;
             }
-            // A replica that does not catch up with its read round in time returns NoQuorum. The watch continues
-            // when it is resubmitted.
+            // A replica that does not reach the confirmed read index in time returns NoQuorum. The watch continues when
+            // it is resubmitted.
             else if (page.Error != ErrorCode.NoQuorum)
             {
                 Assert.True(page.Error == ErrorCode.Ok, $"{Where(watcher)}: {page.Error}");

@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests the events that a replica delivers to configuration watchers (rule 22).</summary>
+/// <summary>Tests the events that a replica delivers to configuration watchers (safety rule 22).</summary>
 public sealed class WatchTests
 {
     private readonly WatchedPeer _peer = new();
@@ -81,7 +81,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watches_notified_in_the_same_turn_complete_in_submission_order()
+    public void Watches_that_are_notified_together_complete_in_submission_order()
     {
         var asked = new List<WatchTicket>();
         for (int i = 0; i < 40; i++)
@@ -147,7 +147,7 @@ public sealed class WatchTests
         _peer.CatchUp();
         Assert.True(_peer.Waits(ticket));
 
-        // The next entry compacts this revision and is applied in the same turn.
+        // The next log entry compacts this revision, and the replica applies both entries together.
         _peer.Put("a", "told");
         _peer.Commit(new Command { CompactConfig = new CompactConfig { Revision = 6 } });
         _peer.CatchUp();
@@ -160,7 +160,8 @@ public sealed class WatchTests
     [Fact]
     public void Waiting_watch_receives_events_that_are_compacted_immediately()
     {
-        // Exceed the history limit, first with many revisions in one turn and then with a single revision.
+        // Exceed the history size limit, first with many revisions that are applied together and then with a single
+        // revision.
         string large = new('v', 1024 * 1024);
         WatchTicket key = _peer.Submit(WatchedPeer.Key("a", from: 1));
         WatchTicket prefix = _peer.Submit(WatchedPeer.Prefix("large/", from: 1));
@@ -246,7 +247,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Forgotten_watch_gets_no_response_and_does_not_count_toward_the_limit()
+    public void An_abandoned_watch_gets_no_response_and_does_not_count_toward_the_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchesMax = 2 });
         WatchTicket parked = peer.Submit(WatchedPeer.Key("a", from: 1));
@@ -275,7 +276,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Page_ends_after_the_revision_that_exceeds_the_byte_limit()
+    public void A_batch_of_events_ends_after_the_revision_that_exceeds_the_byte_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 200 });
         for (int i = 0; i < 4; i++)
@@ -328,7 +329,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watch_with_a_seen_index_ahead_of_the_replica_waits_for_the_replica()
+    public void A_watch_waits_for_the_replica_if_the_client_has_seen_a_later_log_index()
     {
         _peer.Put("a", "1");
         Watch watch = WatchedPeer.Key("a", from: 1);
@@ -343,7 +344,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watch_with_a_seen_index_ahead_of_the_group_is_reported_as_a_rollback()
+    public void A_watch_reports_a_rollback_if_the_client_has_seen_a_log_index_that_the_group_lacks()
     {
         Watch watch = WatchedPeer.Key("a", from: 1);
         watch.SeenIndex = _peer.Group.AppliedIndex + 1;

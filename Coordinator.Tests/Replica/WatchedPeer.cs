@@ -39,7 +39,7 @@ internal sealed class WatchedPeer
 
     private Term Term => _peer.Machine.Raft.Term;
 
-    /// <summary>All pages so far, in the order in which they were produced.</summary>
+    /// <summary>All watch responses so far, in the order in which they were produced.</summary>
     public List<(WatchTicket Ticket, WatchPage Page)> Pages { get; } = [];
 
     public static Watch Key(string key, long from) => new() { Config = new WatchConfig { Key = key, FromRevision = from } };
@@ -63,7 +63,7 @@ internal sealed class WatchedPeer
     public long CreateSession() =>
         Commit(new Command { CreateSession = new CreateSession { TtlUs = 10_000_000 } }).Result.SessionId;
 
-    /// <summary>Makes the follower receive and apply all newly committed entries in one turn.</summary>
+    /// <summary>Makes the follower receive and apply all newly committed entries in one step.</summary>
     public void CatchUp()
     {
         Turn(machine => machine.Receive(_peer.From(new Message
@@ -110,12 +110,12 @@ internal sealed class WatchedPeer
         return ticket;
     }
 
-    /// <summary>Returns the page of a watch that has received its response.</summary>
+    /// <summary>Returns the response that a watch has received.</summary>
     public WatchPage PageOf(WatchTicket ticket) => Assert.Single(Pages, page => page.Ticket == ticket).Page;
 
     public bool Waits(WatchTicket ticket) => Pages.All(page => page.Ticket != ticket);
 
-    /// <summary>Makes the leader confirm the pending read round at the group's applied index.</summary>
+    /// <summary>Makes the leader confirm the pending ReadIndex request at the group's applied index.</summary>
     public void ConfirmRound()
     {
         Message asked = _peer.Sent.Last(sent => sent.Message.Type == MessageType.ReadIndex).Message;

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A minimal in-memory group for testing the requests and responses of the client interfaces. An acquire of a held lock
-/// waits until it is abandoned, or fails immediately if it has no wait time.
+/// A minimal in-memory group for testing the requests and responses of the client interfaces. A request to acquire a
+/// held lock waits until its caller abandons it, or fails immediately if it has no wait time.
 /// </summary>
 internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 {
@@ -44,7 +44,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public Func<Query, Task<QueryAnswer>>? Querying { get; set; }
 
-    /// <summary>Provides the pages of a watch.</summary>
+    /// <summary>A callback that provides the batches of events for a watch.</summary>
     public Func<Watch, CancellationToken, IAsyncEnumerable<WatchPage>>? Watching { get; set; }
 
     public ConcurrentQueue<Watch> Watched { get; } = new();
@@ -66,13 +66,15 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
     /// </summary>
     public int? Survives { get; set; }
 
-    /// <summary>The end of the grace period that the status reports.</summary>
+    /// <summary>The time at which the grace period after a restore ends, as the status reports it.</summary>
     public DateTimeOffset? HeldBackUntil { get; set; }
 
-    /// <summary>Released once for each acquire that was abandoned while it waited.</summary>
+    /// <summary>
+    /// A semaphore that is released once for each acquire request that was abandoned while it waited.
+    /// </summary>
     public SemaphoreSlim Abandoned { get; } = new(0);
 
-    /// <summary>Released once for each acquire that has started to wait.</summary>
+    /// <summary>A semaphore that is released once for each acquire request that has started to wait.</summary>
     public SemaphoreSlim Waiting { get; } = new(0);
 
     public int Watchers => _watchers.Count;
@@ -85,7 +87,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
-        // These tests compare only the request and not the caller's identity.
+        // Clear the caller's identity, because these tests compare only the request itself.
         command.Identity = null;
         Proposed.Enqueue(command);
         if (Executing is not null)

@@ -32,7 +32,8 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         _app = app;
         _gateways = gateways;
         Address = new Uri(app.Urls.Single());
-        // Close an abandoned stream immediately. By default, its connection is drained for two more seconds.
+        // Close an abandoned response stream immediately. By default, HttpClient keeps draining its connection for two
+        // more seconds.
         Client = new HttpClient(new SocketsHttpHandler { ResponseDrainTimeout = TimeSpan.Zero })
         {
             BaseAddress = Address,

@@ -8,8 +8,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A gateway to a group that consists only of a state machine. Commands and queries complete immediately, and waits
-/// never end.
+/// A gateway to a fake group that consists only of a state machine, without Raft or storage. Commands and queries
+/// complete immediately, and requests that wait for a lock are never completed.
 /// </summary>
 internal sealed class StateGateway(StateSettings? settings = null) : GroupGateway
 {

@@ -5,26 +5,27 @@ using Coordinator.Simulation.Running;
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// Tests that client observations alone are sufficient. With all internal invariants disabled, the history check still
-/// detects these bugs.
+/// Tests that the histories of client requests and responses are enough to detect these planted bugs. All of the
+/// simulator's internal invariants are disabled, so only the linearizability check can find them.
 /// </summary>
 public sealed class ClientHistoryTests
 {
     /// <summary>
-    /// Far more seeds than are currently needed, because any code change alters which seeds expose a bug.
+    /// The maximum number of seeds to search for a bug. It is far higher than currently needed, because any code change
+    /// alters which seeds expose a bug.
     /// </summary>
     private const long SeedsMax = 300;
 
     [Theory]
     [Trait("Category", "Long")]
-    // Lost writes.
+    // Bugs that lose writes.
     [InlineData("a command is acknowledged before it commits", 1UL)]
-    // Writes that are applied twice.
+    // Bugs that apply a write twice.
     [InlineData("a retried request is executed twice", 1UL)]
     [InlineData("a request is retried without a session", 1UL)]
-    // Conditions that are ignored.
+    // Bugs that ignore a transaction's conditions.
     [InlineData("a transaction always runs its success branch", 3UL)]
-    // Grants that were no longer requested, or that another client still held.
+    // Bugs that grant a lock that is no longer requested, or that another client still holds.
     [InlineData("a canceled wait stays in the queue", 3UL)]
     [InlineData("a fencing token is reused", 1UL)]
     [InlineData("a lock is granted to an ended session", 21UL)]
@@ -41,7 +42,7 @@ public sealed class ClientHistoryTests
     }
 
     [Fact]
-    public void A_run_checks_the_histories_of_its_clients()
+    public void A_simulation_run_checks_the_operation_histories_of_its_clients()
     {
         Happenings happenings = SimulationRun.Run(1, PlantedBug.None).Happenings;
         Assert.InRange(happenings[Happening.HistoryChecked], 2, long.MaxValue);

@@ -33,7 +33,7 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData(4, 0, "Linearizable: 1 keys")]
     [InlineData(3, 1, "running at the end of the prefix and cannot be placed")]
-    public void A_history_file_is_checked(long secondToken, int exitCode, string said)
+    public void The_check_option_reports_whether_a_history_file_is_linearizable(long secondToken, int exitCode, string said)
     {
         string path = Path.GetTempFileName();
         try

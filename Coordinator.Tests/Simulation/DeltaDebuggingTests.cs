@@ -27,7 +27,7 @@ public sealed class DeltaDebuggingTests
         Assert.True(Fails(smallest));
         Assert.All(smallest, item => Assert.False(Fails([.. smallest.Except([item])])));
 
-        // Two ways to fail, neither of which is a subset of the other.
+        // The predicate fails for two independent sets of items, neither of which is a subset of the other.
         static bool Fails(IReadOnlyList<int> some) => some.Count(item => item % 7 == 0) >= 5 || (some.Contains(1) && some.Contains(98));
     }
 }

@@ -30,7 +30,7 @@ public sealed class EngineTests
     }
 
     [Fact]
-    public void The_generator_produces_the_published_sequence_of_its_algorithm()
+    public void The_random_generator_produces_the_published_reference_sequence_of_its_algorithm()
     {
         // xoshiro256** with the state that splitmix64 derives from seed 0.
         var random = new Prng(0);

@@ -1,8 +1,8 @@
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// In the long test run, these tests compute for minutes in sequence. As a collection they start first, in parallel
-/// with the tests that mostly wait.
+/// The xUnit collection of the planted bug tests. In the long test run, these tests use the CPU for minutes, one after
+/// another. Making them a collection lets them start first and run in parallel with the tests that mostly wait.
 /// </summary>
 [CollectionDefinition(Name)]
 public sealed class PlantedBugRuns

@@ -3,23 +3,29 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>Tests that every planted bug is detected by one of the invariants that its page lists.</summary>
+/// <summary>
+/// Tests that the simulator detects every deliberately planted bug, through one of the invariants that the bug's
+/// description file lists.
+/// </summary>
 [Collection(PlantedBugRuns.Name)]
 public sealed class PlantedBugTests(ITestOutputHelper output)
 {
     /// <summary>
-    /// The number of seeds to search if a code change has made the seed on the bug's page ineffective. Nearly every bug
-    /// appears within this many seeds.
+    /// The number of seeds to search if a code change means that the seed in the bug's description file no longer
+    /// exposes the bug. Nearly every bug appears within this many seeds.
     /// </summary>
     private const long SeedsMax = 50;
 
-    /// <summary>One bug in the source code and one in the simulated storage.</summary>
+    /// <summary>
+    /// The two planted bugs that the regular test run checks: one in the product's source code and one in the simulated
+    /// storage.
+    /// </summary>
     private static readonly string[] Everyday = ["a peer votes for an outdated log", "a write is acknowledged before it is durable"];
 
     /// <summary>
-    /// Bugs that appear in only one of hundreds or thousands of seeds, mostly because a database is rarely rolled back
-    /// while only one durability marker remains. The command that plants all bugs searches for them, and
-    /// StorageComparisonTests covers each rollback rule individually.
+    /// Planted bugs that these tests skip because they appear in only one of hundreds or thousands of seeds. Most need
+    /// a database to be rolled back while only one durability marker remains, which is rare. The simulator's
+    /// <c>--bugs</c> command searches for them, and StorageComparisonTests covers each rollback rule individually.
     /// </summary>
     private static readonly string[] Rare =
     [
@@ -37,12 +43,12 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Few))]
-    public void A_planted_bug_is_detected_by_an_invariant_that_its_page_lists(string name) => AssertNoticed(name);
+    public void A_planted_bug_is_detected_by_one_of_its_expected_invariants(string name) => AssertNoticed(name);
 
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(Others))]
-    public void Every_other_planted_bug_is_detected_by_an_invariant_that_its_page_lists(string name) => AssertNoticed(name);
+    public void Each_remaining_planted_bug_is_detected_by_one_of_its_expected_invariants(string name) => AssertNoticed(name);
 
     [Fact]
     public void The_source_contains_the_lines_that_each_planted_bug_changes()

@@ -7,7 +7,7 @@ using Xunit.Sdk;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>Short simulator runs. Long runs use the simulator's own command line.</summary>
+/// <summary>Runs the simulator for a small number of seeds. Longer runs use the simulator's own command line.</summary>
 public sealed class SeedTests
 {
     private const ulong First = 1;
@@ -16,7 +16,7 @@ public sealed class SeedTests
     private const ulong EverydayReleasesCount = 4;
     private const ulong ReleasesCount = 30;
 
-    /// <summary>These events need longer runs than the regular test suite performs.</summary>
+    /// <summary>Simulation events that are too rare to be expected within the few seeds that these tests run.</summary>
     private static readonly Happening[] Rare =
     [
         Happening.StateAheadOfStoredLog, Happening.LateWriteLanded, Happening.ChunkWriteFailed, Happening.WriteBusy,
@@ -27,7 +27,10 @@ public sealed class SeedTests
 
     private static readonly FaultKind[] RareFaults = [FaultKind.DatabaseEmptied, FaultKind.DatabaseRolledBack, FaultKind.RowAltered];
 
-    /// <summary>Events that must occur for a few seeds to count as a test of rollouts.</summary>
+    /// <summary>
+    /// The simulation events that must each occur at least once, to show that the few seeds of the regular test run
+    /// actually exercise rollouts.
+    /// </summary>
     private static readonly Happening[] OfEachRelease =
         [Happening.ReleasedToAll, Happening.ReleasePutOut, Happening.ReleasePublished, Happening.ReleaseDropped, Happening.InstanceHadRelease];
 
@@ -102,10 +105,11 @@ public sealed class SeedTests
     }
 
     /// <summary>
-    /// In this seed, a voter is paused for ten seconds past the point at which all faults are healed.
+    /// In this seed, a voter is paused until ten seconds after the time at which the simulator is supposed to end all
+    /// faults.
     /// </summary>
     [Fact]
-    public void Pause_ends_when_all_faults_are_healed() => SimulationRun.Run(208, PlantedBug.None);
+    public void A_paused_voter_resumes_when_the_simulator_ends_all_faults() => SimulationRun.Run(208, PlantedBug.None);
 
     [Fact]
     public void Different_seeds_produce_different_traces()

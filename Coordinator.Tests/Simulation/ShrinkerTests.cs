@@ -17,7 +17,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Failing_seed_that_needs_more_runs_also_shrinks_and_replays() => Shrinks("reactivation does not take over the row");
+    public void Failing_seed_of_a_harder_bug_also_shrinks_to_a_smaller_replayable_run() => Shrinks("reactivation does not take over the row");
 
     private static void Shrinks(string name)
     {
@@ -47,7 +47,7 @@ public sealed class ShrinkerTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Printed_command_replays_the_violation()
+    public void Replay_command_that_the_shrinker_prints_reproduces_the_violation()
     {
         PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a fencing token is reused"));
         ulong seed = program.Hunt(SeedsMax).Seed!.Value;
@@ -72,7 +72,7 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
-    public void Removing_a_fault_does_not_change_the_trace_before_its_time()
+    public void Removing_a_fault_does_not_change_the_trace_before_that_fault_would_have_occurred()
     {
         const ulong Seed = 1;
         (Scenario _, IReadOnlyList<PlannedFault> plan) = SimulationRun.Plan(Seed);

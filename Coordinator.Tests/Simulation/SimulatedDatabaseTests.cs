@@ -6,7 +6,10 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Tests.Simulation;
 
-/// <summary>Verifies that the storage model follows the rules of the fenced write (rules 1 to 5 and 8).</summary>
+/// <summary>
+/// Verifies that the simulated database accepts and rejects writes and activations like the real storage does (safety
+/// rules 1 to 5 and 8).
+/// </summary>
 public sealed class SimulatedDatabaseTests
 {
     private static readonly PeerKey Key = new(0, new PeerId(1));
@@ -99,7 +102,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void Reactivation_recognizes_its_own_lost_attempt_by_its_mark_but_not_a_takeover()
+    public void Reactivation_distinguishes_its_own_unconfirmed_attempt_from_a_takeover_by_another_activation()
     {
         Activate();
         long mark = _database.NewMark();
@@ -110,7 +113,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void Reactivation_detects_a_restored_backup_by_its_acknowledged_writes_and_detects_a_missing_row()
+    public void Reactivation_detects_a_database_that_was_restored_from_a_backup_or_emptied()
     {
         Activate();
         _database.TakeBackup();

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Generates random policies and requests over few enough names that they overlap.</summary>
+/// <summary>
+/// Generates random access policies and requests. It uses only a few resource names, so that the requests often match
+/// the policies' prefixes.
+/// </summary>
 internal sealed class AccessCaseSource(Random random)
 {
     private static readonly string[] Prefixes = ["", "a", "a/", "a/b", "b/", "~releases/a/", "~releases/"];

@@ -23,7 +23,8 @@ public sealed class AccessPropertyTests
         RunAll();
         if (!TestSeeds.AreAll)
             return;
-        // Every operation in the contracts must be generated and must have a rule in the model.
+        // Check that every command, query and watch type was both allowed and rejected at least once, so that a new
+        // operation cannot be missing from the generator or the model.
         Enum[] all =
         [
             .. Enum.GetValues<Command.OperationOneofCase>().Except(OfTheGroup).Cast<Enum>(),

@@ -5,7 +5,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests access control where entries are applied and queries are served (rule 28).</summary>
+/// <summary>
+/// Tests that the replicated state enforces access control when it applies commands and serves queries (safety rule
+/// 28).
+/// </summary>
 public sealed class AccessTests
 {
     private static readonly Identity Operator = new() { Name = "operator", Operator = true };
@@ -49,11 +52,11 @@ public sealed class AccessTests
             Assert.Equal(ErrorCode.PermissionDenied, AccessChecks.Check(group.State, new Watch { Audit = new WatchAudit(), Identity = admitted }));
             Assert.Equal(ErrorCode.Ok, Do(group, new Command { PutConfig = new PutConfig { Key = "a" } }, admitted));
             Assert.Equal(ErrorCode.Ok, Find(group, new Query { ListQuotas = new ListQuotas { Own = true } }, admitted));
-            // Callers of a silo without authentication, and the operator, can administer.
+            // The operator can administer, and so can any caller of a silo that does not require authentication.
             Assert.All((Identity[])[Nobody, Shop, Operator], who => Assert.Equal(ErrorCode.Ok, Do(group, changes[1], who)));
             Assert.All((Identity[])[Nobody, Shop, Operator], who => Assert.Equal(ErrorCode.Ok, Find(group, questions[0], who)));
         }
-        // A group that an earlier version created keeps its previous behavior.
+        // In a group that an earlier version created, any authenticated caller can still administer.
         Assert.Equal(ErrorCode.Ok, Do(_group, changes[1], admitted));
         Assert.Equal(ErrorCode.Ok, Find(_group, questions[0], admitted));
     }
@@ -105,7 +108,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(FeatureLevels.Releases, ErrorCode.Ok)]
     [InlineData(FeatureLevels.Releases - 1, ErrorCode.PermissionDenied)]
-    public void Rollout_keys_have_the_permissions_of_their_settings(int level, ErrorCode expected)
+    public void Permissions_for_settings_also_apply_to_the_keys_that_store_their_rollouts(int level, ErrorCode expected)
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
@@ -181,7 +184,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Multi_lock_acquire_requires_permission_for_every_name()
+    public void Acquiring_several_locks_requires_permission_for_every_lock()
     {
         SetPolicy(Grant("shop/", Permission.Hold));
         long session = CreateSession(Shop);
@@ -218,7 +221,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void New_policy_revokes_disallowed_sessions_and_grants_in_the_same_entry()
+    public void New_policy_immediately_revokes_the_sessions_locks_and_leases_that_it_no_longer_allows()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         long shop = CreateSession(Shop), other = CreateSession(Other);
@@ -251,7 +254,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Policy_is_replaced_only_at_the_expected_version_and_by_a_later_version()
+    public void Policy_is_replaced_only_if_the_expected_version_matches_and_the_new_version_is_higher()
     {
         SetPolicy(Grant("a", Permission.Read));
         PutAccessPolicy stale = new() { Policy = new AccessPolicy { Version = 1 } };
@@ -266,7 +269,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Token_is_found_by_its_hash_until_it_is_revoked()
+    public void Access_token_is_found_by_its_hash_until_it_is_revoked()
     {
         ByteString hash = ByteString.CopyFrom(new byte[32]);
         var create = new Command { CreateAccessToken = new CreateAccessToken { Hash = hash, Identity = "shop", Groups = { "services" } } };
@@ -282,7 +285,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Token_is_not_purged_when_a_silo_with_a_wrong_clock_creates_another_token()
+    public void Access_token_is_not_purged_when_a_silo_with_a_wrong_clock_creates_another_token()
     {
         const long day = 24L * 3600 * 1000;
         long today = Create(1, at: 1_000 * day, ends: 1_001 * day).Token;
@@ -381,7 +384,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Repeat_of_an_applied_request_returns_its_result_after_the_permission_was_revoked()
+    public void Retry_of_an_applied_request_returns_its_original_result_after_the_permission_was_revoked()
     {
         SetPolicy(Grant("", Permission.Hold, Permission.Write));
         long session = CreateSession(Shop);
@@ -394,7 +397,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Repeat_of_a_denied_request_is_denied_even_after_the_permission_was_granted()
+    public void Retry_of_a_denied_request_is_still_denied_after_the_permission_was_granted()
     {
         SetPolicy(Grant("", Permission.Hold));
         long session = CreateSession(Shop);
@@ -406,7 +409,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Session_and_lease_keep_the_permissions_of_the_groups_that_the_caller_presented_last()
+    public void Policy_change_checks_a_session_or_lease_against_the_most_recent_user_groups_of_its_owner()
     {
         SetPolicy(Grant("", Permission.Hold));
         Identity early = new() { Name = "shop", Groups = { "services" } }, late = new() { Name = "shop", Groups = { "shops" } };
@@ -434,7 +437,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Nonce_of_another_caller_does_not_return_that_callers_session_or_lease()
+    public void Reusing_the_nonce_of_another_caller_does_not_return_that_callers_session_or_lease()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["shop", "other"]);
         ByteString nonce = ByteString.CopyFrom(new byte[16]);
@@ -448,8 +451,8 @@ public sealed class AccessTests
     }
 
     /// <summary>
-    /// An earlier version's snapshot has no lease owners, so a replica that applied the acquire must not record an
-    /// owner either.
+    /// A snapshot from an earlier version has no lease owners. A replica that applies the acquire request at that
+    /// feature level must not record an owner either, or the replicas' states would differ.
     /// </summary>
     [Fact]
     public void Lease_acquired_before_the_access_control_feature_level_has_no_owner_on_any_replica()
@@ -466,7 +469,10 @@ public sealed class AccessTests
         Assert.Equal(copy.State.ContentsHash(), group.State.ContentsHash());
     }
 
-    /// <summary>An earlier version ignores the identity as an unknown field, even if it is invalid.</summary>
+    /// <summary>
+    /// An earlier version ignores a command's identity as an unknown field, even if it is invalid. At that feature
+    /// level, the current version must therefore accept the command too.
+    /// </summary>
     [Fact]
     public void Identity_is_not_validated_below_the_access_control_feature_level()
     {

@@ -5,8 +5,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A group with a policy, in which the operator either has a resource of every kind under every name or has none. Both
-/// variants have the same log length, and each user that is allowed a session has the same session id in both.
+/// A test fixture that consists of a Raft group with an access policy. It has two variants: in one, the operator has
+/// created a resource of every kind under every test name, and in the other, no resources exist. Both variants have the
+/// same log length, and each user that is allowed to open a session has the same session ID in both.
 /// </summary>
 internal sealed class AccessThings
 {
@@ -48,13 +49,13 @@ internal sealed class AccessThings
 
     public Group Group { get; } = new();
 
-    /// <summary>An operator session that has a waiting request.</summary>
+    /// <summary>The ID of a session that belongs to the operator and has a waiting acquire request.</summary>
     public long OthersSession { get; }
 
     /// <summary>Returns the caller's session, or 0 if it is not allowed to have one.</summary>
     public long SessionOf(Identity who) => who.Operator ? 0 : _sessions[who.Name];
 
-    /// <summary>Returns the id of the operator's lease on the name.</summary>
+    /// <summary>Returns the ID of the operator's lease with the specified name.</summary>
     public long LeaseOf(string name) => _leases[name];
 
     public Identity OwnerOf(long session) => Array.Find(Users, user => _sessions[user.Name] == session) ?? Operator;

@@ -4,7 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests rule 16: a caller receives "not acquired" only when its request can no longer be granted.</summary>
+/// <summary>
+/// Tests the cancellation of lock waits. A caller receives "not acquired" only when its request can no longer be
+/// granted (safety rule 16).
+/// </summary>
 public sealed class CancelTests
 {
     private readonly Group _group = new();
@@ -21,7 +24,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_ends_the_wait_and_a_repeated_acquire_returns_canceled()
+    public void Cancel_ends_the_wait_and_a_repeat_of_the_acquire_request_is_reported_as_canceled()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -87,7 +90,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_that_overtakes_its_acquire_prevents_the_acquire()
+    public void Cancel_that_arrives_before_its_acquire_request_prevents_the_lock_from_being_granted()
     {
         _group.Release(_a, "x");
 
@@ -99,7 +102,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Acquire_overtaken_by_its_cancel_is_not_queued()
+    public void Acquire_request_that_arrives_after_its_cancel_is_not_queued()
     {
         Group.IsCancelled(_group.Cancel(_b, target: 1, release: true));
         Group.IsCancelled(_group.Acquire(_b, "x", Group.Unbounded, request: 1));
@@ -118,7 +121,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_of_an_acknowledged_acquire_finds_its_grant_while_it_is_held()
+    public void Cancel_finds_a_held_lock_even_after_the_result_of_its_acquire_request_was_discarded()
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_b, "x", request: 1).Result.Token;
@@ -130,7 +133,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_of_an_acquire_that_already_failed_returns_NotWaiting()
+    public void Cancel_of_an_acquire_request_that_already_failed_returns_NotWaiting()
     {
         Group.IsRefused(_group.Acquire(_b, "x", wait: 0, request: 1), ErrorCode.LockNotAcquired);
         ApplyResult cancel = _group.Cancel(_b, target: 1);
@@ -140,7 +143,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_of_a_request_that_is_not_an_acquire_is_rejected()
+    public void Cancel_is_rejected_if_its_target_is_not_an_acquire_request()
     {
         _group.Put("k", "v", _b, request: 1);
 
@@ -160,7 +163,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Acquire_without_a_request_id_is_canceled_by_its_entry_index()
+    public void Acquire_request_without_a_request_id_can_be_canceled_by_its_log_index()
     {
         _group.Acquire(_b, "x", Group.Unbounded);
         long wait = _group.LastIndex;
@@ -171,7 +174,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_by_entry_after_the_grant_releases_the_lock_if_requested()
+    public void Cancel_by_log_index_after_the_grant_releases_the_lock_if_requested()
     {
         _group.Acquire(_b, "x", Group.Unbounded);
         long wait = _group.LastIndex;
@@ -184,7 +187,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Stale_cancel_is_rejected()
+    public void Cancel_with_a_stale_request_id_is_rejected()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 5);
         _group.Put("k", "v", _b, request: 6, answered: 3);
@@ -194,7 +197,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Wait_below_AnsweredBelow_can_still_be_canceled()
+    public void Wait_can_be_canceled_even_if_its_request_id_is_below_AnsweredBelow()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -205,7 +208,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Canceling_one_reentrant_hold_keeps_the_other_holds()
+    public void Canceling_one_acquisition_of_a_reentrant_lock_keeps_the_other_acquisitions()
     {
         long token = _group.State.Holdings.Find(HoldingKind.Lock, "x")!.LastToken;
         _group.Acquire(_a, Again, request: 2);
@@ -214,7 +217,7 @@ public sealed class CancelTests
 
         Assert.Equal(2, GivenBack(1, token).Holds);
         Group copy = _group.Copy();
-        // Repeating the cancel or the acquire returns the same result and releases nothing more.
+        // Repeating the cancel request or the acquire request returns the same result and releases nothing more.
         Assert.Equal(2, GivenBack(1, token).Holds);
         Group.IsCancelled(_group.Acquire(_a, "x", request: 1), token);
         Assert.Equal((_a, 2), (_group.HolderOf("x"), _group.Lock("x")!.Holders[0].Holds));
@@ -230,7 +233,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_by_entry_releases_its_own_hold_only_once()
+    public void Repeated_cancel_by_log_index_releases_a_reentrant_lock_only_once()
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_a, "x").Result.Token;
@@ -243,7 +246,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Released_hold_is_not_restored_by_an_upgrade()
+    public void Upgrading_a_reentrant_lock_does_not_restore_an_acquisition_that_was_already_released()
     {
         _group.Acquire(_b, Group.Shared("y"), request: 1);
         _group.Acquire(_b, new AcquireLock { Name = "y", Shared = true, Reentrant = true }, request: 2);
@@ -256,7 +259,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void At_an_earlier_feature_level_a_cancel_releases_all_holds_as_older_versions_do()
+    public void At_an_earlier_feature_level_a_cancel_releases_all_acquisitions_of_a_reentrant_lock()
     {
         Group group = new(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.Quotas));
@@ -269,14 +272,14 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Releasing_a_hold_by_its_request_id_keeps_the_mode_that_the_other_holds_need()
+    public void Releasing_the_write_acquisition_of_a_reentrant_lock_leaves_the_lock_shared_for_its_read_acquisition()
     {
         long token = _group.Lock("x")!.Holders[0].Token;
         _group.Acquire(_a, new AcquireLock { Name = "x", Shared = true, Reentrant = true }, request: 2);
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded), request: 1);
 
-        // After the write hold is released, other readers are admitted. A late cancel of that hold does not affect the
-        // read hold.
+        // Releasing the exclusive acquisition admits other readers. A late cancel of that acquisition does not affect
+        // the session's shared acquisition.
         Release(_a, HoldingKind.Lock, acquire: 1);
         Assert.Equal(2, _group.Lock("x")!.Holders.Count);
         Group.IsRefused(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
@@ -285,7 +288,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Lock_stays_exclusive_until_every_exclusive_hold_is_downgraded()
+    public void Reentrant_lock_stays_exclusive_until_every_exclusive_acquisition_is_downgraded()
     {
         _group.Acquire(_a, Again, request: 2);
         _group.Acquire(_b, Group.Shared("x", Group.Unbounded), request: 1);
@@ -297,7 +300,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Lock_upgraded_by_one_read_hold_stays_exclusive_when_another_hold_is_released()
+    public void Upgraded_lock_stays_exclusive_when_a_different_reentrant_read_acquisition_is_released()
     {
         var again = new AcquireLock { Name = "y", Shared = true, Reentrant = true };
         _group.Acquire(_a, Group.Shared("y"), request: 2);
@@ -312,7 +315,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Right_to_upgrade_ends_with_the_upgradeable_hold()
+    public void Another_session_gets_the_upgradeable_lock_when_only_a_plain_read_acquisition_remains()
     {
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Upgrade = true, Upgradeable = true }, request: 2);
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Reentrant = true }, request: 3);
@@ -324,7 +327,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Waiting_upgrade_fails_when_the_hold_that_it_upgrades_is_released()
+    public void Waiting_upgrade_fails_when_the_read_acquisition_that_it_upgrades_is_released()
     {
         _group.Acquire(_b, Group.Shared("y"), request: 1);
         _group.Acquire(_a, Group.Shared("y"), request: 2);
@@ -350,7 +353,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Release_by_request_id_selects_the_right_permit_among_those_granted_by_one_entry()
+    public void Release_by_request_id_selects_the_right_permit_when_several_permits_have_the_same_token()
     {
         _group.Acquire(_b, Group.Permits("s", 2, of: 2), request: 1);
         _group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded), request: 2);

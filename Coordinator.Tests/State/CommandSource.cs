@@ -4,8 +4,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Generates random commands from a few clients on a few names, so that they collide. They include repeats, reused and
-/// stale ids, cancels before and after their acquires, ended sessions and malformed names.
+/// Generates random commands from a few clients on a few resource names, so that the commands conflict. They include
+/// repeated requests, reused and stale request ids, cancels before and after their acquire requests, ended sessions and
+/// malformed names.
 /// </summary>
 internal sealed class CommandSource(Random random)
 {
@@ -71,7 +72,7 @@ internal sealed class CommandSource(Random random)
                 command.RequestId = client.LastRequest += random.Next(1, 3);
                 break;
         }
-        // Prune the request table occasionally, or it would stay full.
+        // Occasionally acknowledge earlier results, so that the session's table of stored results does not stay full.
         if (random.Next(3) == 0)
             command.AnsweredBelow = Math.Max(0, client.LastRequest - random.Next(6));
         Fill(command, client, revision);

@@ -3,7 +3,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Compares the configuration at every revision, and every event, with the model.</summary>
+/// <summary>Checks the configuration at every revision, and every change event, against the reference model.</summary>
 internal static class ConfigReadings
 {
     public static void Check(Group group, NaiveConfig model, Random random)

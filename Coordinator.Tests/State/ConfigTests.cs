@@ -110,7 +110,7 @@ public sealed class ConfigTests
     }
 
     [Fact]
-    public void AfterKey_does_not_need_to_exist_or_have_the_prefix()
+    public void AfterKey_of_a_listing_does_not_need_to_exist_or_match_the_prefix()
     {
         Put("k/1");
         Put("k/3");

@@ -5,7 +5,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests that replicas with any difference have different hashes, and identical replicas have the same hash (rule 9).
+/// Tests that replicas whose states differ in any way have different hashes, and that identical replicas have the same
+/// hash (safety rule 9).
 /// </summary>
 public sealed class ContentsHashTests
 {
@@ -14,7 +15,7 @@ public sealed class ContentsHashTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void The_incremental_hash_matches_the_hash_computed_from_the_contents_after_any_log(int seed)
+    public void The_incremental_hash_matches_the_hash_computed_from_scratch_after_random_commands(int seed)
     {
         var random = new Random(seed);
         var source = new CommandSource(random);
@@ -49,7 +50,7 @@ public sealed class ContentsHashTests
     }
 
     [Fact]
-    public void Comparison_and_snapshot_pauses_do_not_grow_with_the_number_of_audit_records_or_past_grants()
+    public void Work_to_hash_or_freeze_the_state_does_not_grow_with_the_number_of_audit_records_or_past_grants()
     {
         var group = new Group();
         long session = group.Create();
@@ -96,8 +97,8 @@ public sealed class ContentsHashTests
         Assert.NotEqual(before, changed.HashWith(field == "key" ? "kez" : "key"));
     }
 
-    // A snapshot contains the entire state, so every byte except the checksum must either affect the hash or fail
-    // validation.
+    // A snapshot contains the entire state, so changing any byte except the checksum must either change the state hash
+    // or make the snapshot invalid.
     [Fact]
     public void Every_byte_of_a_snapshot_affects_the_hash()
     {

@@ -18,7 +18,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public void The_first_candidate_becomes_leader_and_publishes_its_value_while_the_others_queue()
+    public void The_first_candidate_becomes_leader_and_later_candidates_are_queued()
     {
         long token = Campaign(_a, "host-a").Result.Token;
         Assert.Equal([new ElectionChanged("e", _a, token, "host-a")], _group.Effects.ElectionsChanged);

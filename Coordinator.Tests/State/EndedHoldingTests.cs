@@ -5,10 +5,12 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests the history of past grants, which shows operators which session held a resource and when.</summary>
+/// <summary>
+/// Tests the history of past lock holders, which shows operators which session held a resource and when.
+/// </summary>
 public sealed class EndedHoldingTests
 {
-    /// <summary>2026-12-22 02:13 UTC.</summary>
+    /// <summary>The time 2026-12-22 02:13 UTC, in Unix milliseconds.</summary>
     private const long Night = 1_797_905_580_000;
     private const long Minute = 60_000;
 
@@ -84,7 +86,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void Short_grants_never_evict_long_grants_from_the_history()
+    public void Briefly_held_locks_never_evict_long_held_locks_from_the_history()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         HoldAndRelease(session, "long", stamp: _group.State.LogTimeUs + Group.Second);
@@ -95,7 +97,8 @@ public sealed class EndedHoldingTests
         Assert.InRange(_group.State.Holdings.Ended.Short.Count, EndedHoldings.ShortKept, EndedHoldings.ShortKept + EndedList.BlockSize);
         Assert.Equal("long", Assert.Single(Past(new ListPastHoldings { Prefix = "lo" })).Name);
 
-        // A replica that is loaded from a snapshot must evict the same records at the same entry.
+        // A replica that is loaded from a snapshot must evict the same history records at the same log entry as the
+        // original.
         Group copy = _group.Copy();
         for (int i = 0; i <= EndedList.BlockSize; i++)
         {

@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests that the effect of an entry depends on the replicated feature level and never on the software version (rule
-/// 25).
+/// Tests that the effect of a log entry depends on the group's replicated feature level and never on the software
+/// version (safety rule 25).
 /// </summary>
 public sealed class FeatureLevelTests
 {
@@ -30,7 +30,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void The_feature_level_never_decreases_and_is_part_of_the_snapshot_and_the_hash()
+    public void The_feature_level_is_part_of_the_replicated_state_and_never_decreases()
     {
         Group raised = AtLevel(FeatureLevels.First);
         Group same = AtLevel(FeatureLevels.First);
@@ -45,7 +45,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void The_contents_of_a_state_check_affect_the_hash()
+    public void The_fields_of_a_CheckState_command_affect_the_state_hash()
     {
         Group one = AtLevel(FeatureLevels.StateHashInLog);
         Group other = AtLevel(FeatureLevels.StateHashInLog);
@@ -55,7 +55,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void Below_the_quota_level_a_policy_is_stored_without_quotas_and_keys_have_no_owner()
+    public void Quotas_in_a_policy_are_ignored_below_the_feature_level_that_introduces_them()
     {
         Group late = AtLevel(FeatureLevels.AccessRights), early = AtLevel(FeatureLevels.AccessRights);
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Keys } } });
@@ -67,8 +67,8 @@ public sealed class FeatureLevelTests
         Assert.Equal(ErrorCode.Ok, late.Apply(write).Result.Error);
         early.Apply(write);
 
-        // The snapshot must be identical to that of a version without quotas. A level's fields are written only once
-        // the level is reached.
+        // The snapshot must be identical to one from a version without quotas. Fields that a feature level introduces
+        // are written only after the group has reached that level.
         Assert.Equal(early.Snapshot(), late.Snapshot());
         Assert.Equal(late.State.ContentsHash(), late.Copy().State.ContentsHash());
         late.Apply(Raise(FeatureLevels.Quotas));

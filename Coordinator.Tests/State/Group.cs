@@ -7,16 +7,16 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A test wrapper that applies commands to a state. Each call applies the next log entry, which has no timestamp unless
-/// one is given.
+/// A test wrapper that applies commands to the state machine of one Raft group. Each call applies the next log entry,
+/// which has no timestamp unless one is given.
 /// </summary>
 internal sealed class Group(CoordinationState state)
 {
     public const long Second = 1_000_000;
     public const long Unbounded = CommandRules.UnboundedWait;
 
-    // The header consists of the magic number, version, level, ten 4-byte limits and two 8-byte limits, followed by the
-    // index, term, log time and hash.
+    // The size of the snapshot header. It consists of the magic number, format version, feature level, ten 4-byte
+    // limits and two 8-byte limits, followed by the index, term, log time and hash.
     private const int SnapshotPositionBytes = 13 * 4 + 2 * 8 + 4 * 8;
 
     public Group(StateSettings? settings = null)
@@ -193,8 +193,8 @@ internal sealed class Group(CoordinationState state)
     }
 
     /// <summary>
-    /// Returns the snapshot without its position, hash and checksum. An entry that changes nothing leaves these bytes
-    /// unchanged.
+    /// Returns the snapshot without its header and checksum, which change with every log entry. A log entry that has no
+    /// effect on the state leaves the returned bytes unchanged.
     /// </summary>
     public byte[] SnapshotContents() => Snapshot()[SnapshotPositionBytes..^4];
 

@@ -59,7 +59,8 @@ public sealed class HistoryTests
     }
 
     /// <summary>
-    /// A rollback or the end of a session can change more keys in one entry than a normal entry cleans up.
+    /// A rollback or the end of a session can add more history records in one log entry than a log entry normally
+    /// cleans up. The backlog must still stay bounded.
     /// </summary>
     [Fact]
     public void History_cleanup_keeps_up_with_large_revisions()
@@ -184,7 +185,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_rollback_is_limited_in_the_number_of_keys_it_changes()
+    public void A_rollback_that_would_change_too_many_keys_is_rejected()
     {
         var group = new Group(new StateSettings { KeysPerRevision = 2 });
         foreach (string key in (string[])["0", "a", "b", "c"])
@@ -197,7 +198,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Keys_bound_to_a_session_are_deleted_in_key_order_in_one_revision_when_it_ends()
+    public void Keys_bound_to_a_session_are_deleted_in_one_revision_when_the_session_ends()
     {
         long session = _group.Create(ttl: Group.Second, stamp: 1);
         foreach (string key in (string[])["b", "a", "c"])
@@ -244,7 +245,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Event_pages_contain_whole_revisions_and_the_next_revision_to_read()
+    public void Each_batch_of_change_events_contains_whole_revisions_and_the_next_revision_to_read()
     {
         var big = new Transaction();
         for (int i = 0; i < 100; i++)

@@ -3,7 +3,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests the maximum hold time, the lock delay, and the operator actions on a holder.</summary>
+/// <summary>
+/// Tests the maximum hold time of a lock, the lock delay after a holder expires, and forced or requested releases by an
+/// operator.
+/// </summary>
 public sealed class HoldTimeTests
 {
     private readonly Group _group = new();
@@ -17,7 +20,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void The_maximum_hold_time_starts_at_the_grant_and_ends_the_grant_in_the_log()
+    public void A_lock_is_released_when_its_maximum_hold_time_has_passed_since_the_grant()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, new AcquireLock { Name = "x", WaitUs = Group.Unbounded, MaxHoldUs = 2 * Group.Second });
@@ -35,7 +38,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void Each_reentrant_hold_has_its_own_maximum_and_the_lock_lasts_as_long_as_the_longest()
+    public void A_reentrant_lock_stays_held_until_the_longest_maximum_hold_time_of_its_acquisitions_has_passed()
     {
         _group.Acquire(_a, Reader(2), request: 1);
         Assert.True(_group.Acquire(_a, Reader(4), request: 2).Result.OwnEnd);
@@ -44,7 +47,7 @@ public sealed class HoldTimeTests
         Assert.Equal((3, -1L), (_group.Lock("x")!.Holders[0].Holds, _group.Lock("x")!.Holders[0].RemainingUs));
         Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
 
-        // The other two holds have expired.
+        // Releasing the third acquisition frees the lock, because the other two have exceeded their maximum hold times.
         Assert.Equal(0, ReleaseOf(3).Result.Holds);
         Assert.Null(_group.Lock("x"));
 
@@ -59,7 +62,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void All_holds_of_an_older_client_end_with_the_maximum_of_the_first_hold()
+    public void For_an_older_client_a_reentrant_lock_expires_at_the_maximum_hold_time_of_its_first_acquisition()
     {
         _group.Acquire(_a, EarlierReader(4), request: 1);
         Assert.False(_group.Acquire(_a, EarlierReader(2), request: 2).Result.OwnEnd);
@@ -118,7 +121,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_lock_without_waiters_is_removed_when_its_delay_ends()
+    public void A_lock_without_waiters_is_removed_when_its_lock_delay_ends()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, new AcquireLock { Name = "x", LockDelayUs = Group.Second });
@@ -146,7 +149,7 @@ public sealed class HoldTimeTests
         }).Result.Error);
 
     [Fact]
-    public void A_forced_release_grants_the_next_waiter_and_is_recorded_with_its_reason()
+    public void A_forced_release_passes_the_lock_to_the_next_waiter_and_is_recorded_with_its_reason()
     {
         long token = _group.Acquire(_a, new AcquireLock { Name = "x", Label = "job 7" }).Result.Token;
         _group.Acquire(_b, "x", Group.Unbounded);
@@ -184,7 +187,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_release_request_notifies_the_holder_without_ending_its_grant()
+    public void A_release_request_notifies_the_holder_without_releasing_its_lock()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 

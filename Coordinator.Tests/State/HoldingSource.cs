@@ -3,12 +3,15 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Generates random commands for all kinds of grants, with few enough names that they conflict.</summary>
+/// <summary>
+/// Generates random commands for locks, semaphores, elections and leases. It uses only a few resource names, so that
+/// the commands conflict.
+/// </summary>
 internal sealed class HoldingSource(Random random)
 {
     private static readonly string[] Names = ["a", "b", "b/c"];
 
-    // The kind that most commands use. With an even distribution over all kinds, few commands would conflict.
+    // The resource kind that most commands use. With an even distribution over all kinds, few commands would conflict.
     private readonly HoldingKind _mostly = (HoldingKind)random.Next(3);
     private long _lease;
 
@@ -84,7 +87,8 @@ internal sealed class HoldingSource(Random random)
             AddMore(acquire);
         else if (acquire.Kind == HoldingKind.Lock)
             Vary(acquire);
-        // Occasionally also request a minimum hold time where it is not allowed.
+        // Request a minimum hold time for some locks. Occasionally do so for a shared, reentrant or upgrade request
+        // too, where it is invalid.
         if (acquire.Kind == HoldingKind.Lock && random.Next(acquire.Shared || acquire.Reentrant || acquire.Upgrade ? 30 : 2) == 0)
             (acquire.AtLeastUs, acquire.Value) = (random.Next(1, 900_000), CommandRules.HeldAtLeastValue);
         return acquire;
@@ -93,7 +97,7 @@ internal sealed class HoldingSource(Random random)
     private void Vary(AcquireLock acquire)
     {
         acquire.Reentrant = random.Next(2) == 0;
-        // Some requests simulate older clients.
+        // Leave OwnEnd unset on some reentrant requests, to simulate older clients.
         acquire.OwnEnd = acquire.Reentrant && acquire.LockDelayUs % 2 == 0;
         acquire.Upgradeable = acquire.Shared && random.Next(3) == 0;
         acquire.Upgrade = acquire.Upgradeable || (!acquire.Reentrant && !acquire.Shared && random.Next(4) > 0);

@@ -4,15 +4,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests jobs with wrong or skewed clocks. A wrong clock must not block runs after it is corrected, and must never
-/// start a run twice.
+/// Tests scheduled jobs with wrong or skewed clocks. A wrong clock must not block runs after it is corrected, and must
+/// never cause a run to start twice.
 /// </summary>
 public sealed class JobClockTests
 {
     private const long Hour = 3_600_000;
     private const long Day = 24 * Hour;
 
-    /// <summary>A due time at 02:00.</summary>
+    /// <summary>A job's due time at 02:00 UTC, in Unix milliseconds.</summary>
     private const long Due = (100 * Day) + (2 * Hour);
 
     private readonly JobGroup _jobs = new() { NowMs = Due + 200 };
@@ -126,7 +126,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void StartedTimes_keeps_all_started_times_and_leaves_the_widest_gaps_free()
+    public void StartedTimes_remembers_every_started_time_when_it_merges_ranges_to_stay_within_its_limit()
     {
         var started = new StartedTimes();
         var added = new HashSet<long>();

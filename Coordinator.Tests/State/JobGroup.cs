@@ -4,7 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>A test group with the job "nightly" and helpers for the commands that job instances send.</summary>
+/// <summary>
+/// A test group with the scheduled job "nightly", and helpers for the commands that application instances send for that
+/// job.
+/// </summary>
 internal sealed class JobGroup(Group group)
 {
     public const string Job = "nightly";
@@ -41,7 +44,9 @@ internal sealed class JobGroup(Group group)
         },
         stamp);
 
-    /// <summary>Creates a session for an instance and registers the schedule with it.</summary>
+    /// <summary>
+    /// Creates a session for an application instance and registers the job with the given schedule in that session.
+    /// </summary>
     public long Follow(string schedule = "A", long ttl = 3600 * Group.Second, string job = Job)
     {
         long session = Create(ttl);
@@ -49,7 +54,7 @@ internal sealed class JobGroup(Group group)
         return session;
     }
 
-    /// <summary>Creates the acquire that starts a run.</summary>
+    /// <summary>Creates the acquire request that starts a run of the job.</summary>
     /// <param name="version">The schedule version. <see cref="Start"/> replaces 0 with the current version.</param>
     public static AcquireLock Claim(long due, long version, bool again = false, string job = Job) => new()
     {
@@ -66,7 +71,7 @@ internal sealed class JobGroup(Group group)
         return Log.Acquire(session, claim, request, stamp);
     }
 
-    /// <summary>Starts the run that is due now, and returns its token.</summary>
+    /// <summary>Starts the run that is due at the given time, and returns its fencing token.</summary>
     public long Run(long session, long due, bool again = false)
     {
         NowMs = Math.Max(NowMs, due);
@@ -93,7 +98,10 @@ internal sealed class JobGroup(Group group)
         return answer.Error == ErrorCode.JobNotFound ? null : Assert.Single(answer.Jobs);
     }
 
-    /// <summary>Returns the next watch page for the session, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// Returns the next batch of job updates for a session that watches its jobs, or <see langword="null"/> if there is
+    /// none.
+    /// </summary>
     public WatchPage? Told(long session, long seenIndex) => WatchPages.Next(
         Log.State, new WatchTicket(new Watch { Jobs = new ObserveJobs { SessionId = session, SeenIndex = seenIndex } }), 1024, Log.State.LogTimeUs);
 }

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks random job commands against a model of <c>docs/state.md</c>. It includes replicas that are loaded from
-/// intermediate snapshots and groups that start below the feature level for jobs.
+/// Checks random job commands against a reference model of the behavior in <c>docs/state.md</c>. The checks include
+/// replicas that are loaded from intermediate snapshots, and groups that start at a feature level without jobs.
 /// </summary>
 public sealed class JobPropertyTests
 {

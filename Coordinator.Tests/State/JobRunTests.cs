@@ -4,7 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests job runs. A run is a lock that is granted to one instance, and the run ends when the lock does.
+/// Tests the runs of scheduled jobs. A run is represented by a lock that is granted to one application instance, and it
+/// ends when that lock is released or lost.
 /// </summary>
 public sealed class JobRunTests
 {
@@ -20,7 +21,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Each_due_time_is_started_once()
+    public void Each_scheduled_run_is_started_only_once()
     {
         long token = _jobs.Run(_a, Due);
         Group.IsRefused(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
@@ -41,7 +42,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_run_does_not_start_early_under_a_replaced_schedule_or_while_paused()
+    public void A_run_is_rejected_if_it_is_not_due_its_schedule_was_replaced_or_the_job_is_paused()
     {
         _jobs.NowMs = Due - 1;
         Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
@@ -59,7 +60,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_plain_lock_with_the_jobs_name_blocks_runs_and_gets_a_release_request_if_it_is_cached()
+    public void A_cached_lock_with_the_name_of_a_job_blocks_its_runs_and_is_asked_to_be_released()
     {
         _jobs.NowMs = Due;
         long plain = _jobs.Create();
@@ -76,7 +77,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_lost_run_is_restarted_or_abandoned_as_its_holder_specified(bool again)
+    public void A_run_whose_lock_is_lost_is_restarted_only_if_its_holder_requested_that(bool again)
     {
         foreach (string how in (string[])["expired", "closed", "forced", "released"])
         {
@@ -188,7 +189,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_requested_run_starts_after_the_current_run_even_while_the_job_is_paused()
+    public void A_manually_requested_run_starts_after_the_current_run_even_while_the_job_is_paused()
     {
         _jobs.Run(_a, Due, again: true);
         _jobs.Change(JobChange.Pause);
@@ -200,7 +201,8 @@ public sealed class JobRunTests
         Assert.Equal((Due + 100, 1, true), (asked.DueUnixMs, asked.Attempt, asked.AskedFor));
         Group.IsRefused(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
 
-        // The lost run is not restarted, because the requested run replaces it.
+        // Releasing the lock without a result marks the run as lost. It is not restarted, because the manually
+        // requested run replaces it.
         _jobs.Log.Release(_a, JobGroup.Job);
         Assert.Equal(asked, _jobs.Info()!.Pending);
         Group.IsRefused(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
@@ -252,7 +254,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_holder_that_claims_its_run_again_gets_LockAlreadyHeld_with_the_token()
+    public void A_holder_that_starts_its_own_run_again_gets_LockAlreadyHeld_with_the_token()
     {
         long token = _jobs.Run(_a, Due);
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
@@ -275,7 +277,8 @@ public sealed class JobRunTests
             _jobs.Log.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = job } });
             _jobs.Log.Acquire(_b, Group.Shared(job));
         }
-        // One entry grants both upgrades, in name order instead of request order.
+        // Ending session b grants both lock upgrades in one log entry, in the order of the lock names instead of the
+        // order of the requests.
         _jobs.Log.Acquire(_a, Group.Upgrade("other", Group.Unbounded));
         _jobs.Log.Acquire(_a, Group.Upgrade(JobGroup.Job, Group.Unbounded));
         _jobs.Log.End(_b);
@@ -290,7 +293,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Resuming_a_job_ignores_a_run_in_the_far_future_but_not_a_small_clock_step()
+    public void Resuming_a_job_discards_a_last_run_time_far_in_the_future_but_keeps_one_that_is_slightly_ahead()
     {
         _jobs.Run(_a, 100 * Due);
         _jobs.End(_a, RunOutcome.Succeeded);
@@ -307,7 +310,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_grant_that_was_never_used_does_not_count_as_a_started_run()
+    public void A_run_whose_lock_is_canceled_or_released_unused_does_not_count_as_started()
     {
         _jobs.NowMs = Due;
         _jobs.Start(_a, Due, request: 1);
@@ -338,7 +341,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_retried_claim_returns_the_original_grant_and_starts_no_run()
+    public void A_retried_request_to_start_a_run_returns_the_original_token_and_starts_no_new_run()
     {
         _jobs.NowMs = Due;
         ApplyResult started = _jobs.Start(_a, Due, request: 1);

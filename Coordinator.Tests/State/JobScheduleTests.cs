@@ -3,7 +3,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests which of the schedules that instances register is in effect during a rolling deployment.</summary>
+/// <summary>
+/// Tests which schedule of a job is in effect when old and new application instances register different schedules
+/// during a rolling deployment.
+/// </summary>
 public sealed class JobScheduleTests
 {
     private readonly JobGroup _jobs = new();
@@ -53,7 +56,7 @@ public sealed class JobScheduleTests
         Assert.Equal(("B", 3), (_jobs.Info()!.Schedule, _jobs.Info()!.InstanceCount));
         Assert.Null(_jobs.Told(old, seen));
 
-        // The deployment is rolled back, so its last instance closes its session.
+        // The deployment is rolled back, so the last instance with the new schedule closes its session.
         _jobs.Log.End(next);
         Assert.False(Assert.Single(_jobs.Told(restarted, seen + 2)!.Jobs).Followed);
         Assert.Equal(_jobs.Log.LastIndex + 1, _jobs.Put(restarted, "A").Result.Token);
@@ -112,7 +115,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_replaced_schedule_of_a_one_shot_command_is_rejected_until_it_is_restored()
+    public void A_one_shot_command_can_register_a_replaced_schedule_again_only_with_the_restore_flag()
     {
         long cron = _jobs.Create();
         _jobs.Put(cron, "A", once: true);
@@ -154,7 +157,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void The_job_that_has_been_unfollowed_longest_is_evicted_when_the_table_is_full()
+    public void The_job_that_has_had_no_registered_instance_for_the_longest_time_is_evicted_when_the_table_is_full()
     {
         long instance = _jobs.Follow("A", job: "followed");
         long cron = _jobs.Create();
@@ -170,7 +173,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Eviction_spares_other_identities_jobs_paused_jobs_and_jobs_with_a_pending_run()
+    public void Eviction_skips_jobs_that_are_paused_have_a_pending_run_or_belong_to_another_identity()
     {
         var group = new QuotaGroup();
         Identity shop = new() { Name = "shop" }, batch = new() { Name = "batch" };
@@ -218,7 +221,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_session_stops_following_a_job_when_it_loses_permission_and_job_changes_are_audited()
+    public void A_session_is_unregistered_from_a_job_when_it_loses_permission_and_job_changes_are_audited()
     {
         var shop = new Identity { Name = "shop" };
         var boss = new Identity { Name = "operator", Operator = true };

@@ -4,7 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests cached locks, which a session holds unused until another session requests them.</summary>
+/// <summary>
+/// Tests cached locks. A session keeps such a lock after the application has released it, until another session
+/// requests it.
+/// </summary>
 public sealed class KeptLockTests
 {
     private readonly Group _group = new();
@@ -37,7 +40,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_try_waits_for_the_holder_to_release_a_cached_lock()
+    public void An_acquire_request_without_a_wait_time_still_waits_for_a_cached_lock_to_be_released()
     {
         Keep(_a, stamp: Group.Second);
         Group.IsQueued(_group.Acquire(_b, "x", wait: 0), _group.LastIndex);
@@ -47,7 +50,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_try_fails_when_the_holder_does_not_respond_and_the_next_try_fails_immediately()
+    public void An_acquire_request_without_a_wait_time_fails_if_the_holder_of_a_cached_lock_does_not_respond()
     {
         Keep(_a, stamp: Group.Second);
         Group.IsQueued(_group.Acquire(_b, "x", wait: 0), _group.LastIndex);
@@ -98,7 +101,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_repeated_acquire_gets_the_same_result_from_a_replica_restored_from_a_snapshot()
+    public void A_repeated_acquire_request_gets_the_same_result_from_a_replica_loaded_from_a_snapshot()
     {
         var acquire = new AcquireLock { Name = "x", Concurrent = true, Kept = true };
         CommandResult first = _group.Acquire(_a, acquire, request: 1).Result;

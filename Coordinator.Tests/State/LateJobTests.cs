@@ -41,7 +41,7 @@ public sealed class LateJobTests
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
     [InlineData(RunOutcome.Lost)]
-    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_it_is_resumed(RunOutcome outcome)
+    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_the_job_is_resumed(RunOutcome outcome)
     {
         long session = _jobs.Follow();
         RunAndEnd(session, outcome);
@@ -92,7 +92,7 @@ public sealed class LateJobTests
     }
 
     [Fact]
-    public void A_long_run_makes_the_job_late_after_the_next_due_time_until_the_run_ends()
+    public void A_job_is_late_while_a_long_run_delays_the_next_scheduled_run()
     {
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
@@ -102,7 +102,8 @@ public sealed class LateJobTests
         _jobs.NowMs++;
         Assert.Equal(1, Late);
 
-        // Runs that were due in the meantime can be skipped.
+        // After the long run ends, the job is no longer late, because runs that were due in the meantime can be
+        // skipped.
         _jobs.End(session, RunOutcome.Succeeded);
         _jobs.NowMs += Patience * 2;
         Assert.Equal(0, Late);

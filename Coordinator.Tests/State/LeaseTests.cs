@@ -49,7 +49,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void An_acquire_with_the_same_nonce_renews_the_same_lease_until_it_expires()
+    public void An_acquire_request_with_the_same_nonce_renews_the_same_lease_until_it_expires()
     {
         byte[] nonce = [.. Enumerable.Repeat((byte)7, 16)];
         long id = Acquire("l", "job", nonce).Result.Token;
@@ -78,7 +78,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void An_expired_lease_blocks_its_name_for_the_lock_delay()
+    public void An_expired_lease_cannot_be_acquired_again_until_its_lock_delay_has_passed()
     {
         _group.Apply(new Command
         {

@@ -21,7 +21,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_released_lock_is_not_granted_before_its_minimum_hold_ends()
+    public void A_released_lock_is_not_granted_before_its_minimum_hold_time_ends()
     {
         _group.Acquire(_a, AtLeast("job"), stamp: Group.Second);
         _group.Release(_a, "job", stamp: 2 * Group.Second);
@@ -43,7 +43,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void The_minimum_hold_outlasts_a_closed_session_an_expired_session_and_the_maximum_hold()
+    public void The_minimum_hold_time_still_applies_after_the_session_ends_or_the_maximum_hold_time_passes()
     {
         long dying = _group.Create(ttl: Group.Second);
         AcquireLock brief = AtLeast("brief");
@@ -66,7 +66,7 @@ public sealed class LeastHoldTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_downgraded_lock_admits_no_other_readers_before_its_minimum_hold_ends(bool isEnteredAgain)
+    public void A_downgraded_lock_admits_no_other_readers_before_its_minimum_hold_time_ends(bool isEnteredAgain)
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         if (isEnteredAgain)
@@ -95,7 +95,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_lock_released_after_its_minimum_hold_is_free_immediately()
+    public void A_lock_released_after_its_minimum_hold_time_is_free_immediately()
     {
         _group.Acquire(_a, AtLeast("job"));
         _group.Release(_a, "job", stamp: Least);
@@ -103,7 +103,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_grant_that_was_never_used_is_free_immediately()
+    public void The_minimum_hold_time_does_not_apply_to_a_lock_that_is_canceled_or_released_unused()
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         Group.IsCancelled(_group.Cancel(_a, target: 1, release: true), tokenGivenBack: _group.LastIndex - 1);
@@ -115,7 +115,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_forced_release_ends_the_minimum_hold_of_a_held_or_released_lock()
+    public void A_forced_release_ends_the_minimum_hold_time_of_a_held_or_released_lock()
     {
         _group.Acquire(_a, AtLeast("job"));
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
@@ -131,7 +131,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void The_minimum_hold_applies_to_all_locks_that_were_acquired_together()
+    public void The_minimum_hold_time_applies_to_all_locks_that_were_acquired_together()
     {
         AcquireLock both = AtLeast("a");
         both.Also.Add(new AlsoAcquire { Name = "b" });
@@ -143,7 +143,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void The_number_of_names_blocked_by_a_minimum_hold_is_limited()
+    public void The_number_of_released_locks_that_are_blocked_by_a_minimum_hold_time_is_limited()
     {
         for (int i = 0; i < HoldingTable.KeptOutMax; i++)
         {
@@ -162,7 +162,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_group_below_the_required_feature_level_rejects_a_minimum_hold_like_older_versions()
+    public void A_group_below_the_required_feature_level_rejects_a_minimum_hold_time_like_older_versions()
     {
         Command acquire = new() { SessionId = 1, AcquireLock = AtLeast("job") };
         Assert.Equal(FeatureLevels.LeastHolds, FeatureLevels.Required(acquire));
@@ -172,7 +172,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_minimum_hold_in_a_backup_does_not_extend_the_grace_period_of_a_restored_group()
+    public void A_minimum_hold_time_in_a_backup_does_not_extend_the_grace_period_after_a_restore()
     {
         _group.Acquire(_a, AtLeast("job", 3600));
         _group.Release(_a, "job");

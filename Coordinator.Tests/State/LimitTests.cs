@@ -34,7 +34,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void Grants_and_waits_share_one_limit_so_that_granting_a_wait_never_exceeds_it()
+    public void Held_locks_and_waiting_requests_count_toward_the_same_per_session_limit()
     {
         var group = new Group(new StateSettings { HoldingsPerSession = 3 });
         long a = group.Create();
@@ -70,7 +70,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void A_full_request_table_still_allows_canceling_waits_and_ending_the_session()
+    public void A_session_at_its_open_request_limit_can_still_cancel_waits_and_end_itself()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = group.Create();
@@ -84,7 +84,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void A_full_request_table_still_allows_releases_and_downgrades_and_stores_their_results()
+    public void A_session_at_its_open_request_limit_can_still_release_and_downgrade_its_locks()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = HoldAndFillTable(group, "v", "w", "x", "y");
@@ -100,13 +100,14 @@ public sealed class LimitTests
         Assert.Equal(last, group.Copy().Release(a, "y", request: 7));
         Assert.Equal(group.Snapshot(), group.Copy().Snapshot());
         Group.IsRefused(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
-        // Otherwise the table would grow without bound.
+        // Releases and downgrades of locks that the session does not hold are still rejected. Otherwise, the table of
+        // stored results could grow without bound.
         Group.IsRefused(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
         Group.IsRefused(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
     }
 
     [Fact]
-    public void A_full_request_table_rejects_releases_at_an_earlier_feature_level()
+    public void A_session_at_its_open_request_limit_cannot_release_locks_at_an_earlier_feature_level()
     {
         var group = new Group(CoordinationState.Create(
             new StateSettings { OpenRequestsPerSession = 2 }, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
@@ -127,7 +128,7 @@ public sealed class LimitTests
         group.Apply(new Command { SessionId = session, RequestId = request, DowngradeLock = new DowngradeLock { Name = name } });
 
     [Fact]
-    public void A_reentry_beyond_the_limit_is_rejected()
+    public void Reentering_a_lock_more_often_than_the_limit_allows_is_rejected()
     {
         var group = new Group(new StateSettings { ReentriesPerHolding = 3 });
         long a = group.Create();
@@ -169,7 +170,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void The_default_limits_accept_1024_and_reject_one_more()
+    public void The_default_limits_allow_1024_waiters_locks_and_open_requests_and_reject_one_more()
     {
         var group = new Group();
         long holder = group.Create();

@@ -28,7 +28,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_try_on_a_held_lock_fails_and_does_not_queue()
+    public void An_acquire_request_without_a_wait_time_fails_on_a_held_lock_and_is_not_queued()
     {
         _group.Acquire(_a, "x");
 
@@ -86,7 +86,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_granted_wait_does_not_time_out()
+    public void A_waiting_request_does_not_time_out_after_it_was_granted()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "x", wait: 5 * Group.Second);
@@ -99,7 +99,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_second_acquire_by_the_holder_is_rejected_with_its_current_token()
+    public void A_second_acquire_request_by_the_holder_is_rejected_with_its_current_token()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 
@@ -201,7 +201,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_session_that_expires_at_the_same_timestamp_as_the_holder()
+    public void A_lock_is_not_granted_to_a_waiter_whose_session_expires_in_the_same_entry_as_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         long waiter = _group.Create(ttl: 2 * Group.Second);
@@ -216,7 +216,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_wait_that_times_out_at_the_same_timestamp_as_the_holder()
+    public void A_lock_is_not_granted_to_a_waiter_that_times_out_in_the_entry_that_expires_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -230,7 +230,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_new_request_does_not_pass_waiters_when_its_own_entry_expires_the_holder()
+    public void A_new_request_does_not_overtake_waiters_when_its_own_timestamp_expires_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -244,7 +244,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_new_request_gets_a_lock_that_its_own_entry_freed_if_there_are_no_waiters()
+    public void A_new_request_gets_the_lock_when_its_own_timestamp_expires_the_holder_and_there_are_no_waiters()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -254,10 +254,10 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void One_entry_grants_a_lock_at_most_once()
+    public void One_log_entry_grants_a_lock_at_most_once()
     {
         // The timestamp expires the holder, and the command cancels the first waiter and releases any grant. If the
-        // queue were served between those steps, b and then c would be granted the lock with the same token (rule 18).
+        // queue were served between those steps, b and then c would be granted the lock with the same token (safety rule 18).
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);

@@ -14,7 +14,7 @@ public sealed class LongWaitTests
     public LongWaitTests() => (_a, _b, _c) = (_group.Create(100 * Minute), _group.Create(100 * Minute), _group.Create(100 * Minute));
 
     [Fact]
-    public void Sessions_in_a_wait_cycle_count_as_deadlocked_after_a_minute_but_their_waiters_do_not()
+    public void Only_sessions_inside_a_wait_cycle_count_as_deadlocked_and_only_after_a_minute()
     {
         _group.Acquire(_a, "x", stamp: Minute);
         _group.Acquire(_b, "y");
@@ -61,7 +61,8 @@ public sealed class LongWaitTests
         _group.Acquire(_b, Candidate("cleaner"));
         Assert.Equal(default, _group.State.FindLongWaits(90 * Minute));
 
-        // The leader waits for a lock that another session holds for a long time.
+        // A leader that also waits for a lock held by the other session is still not deadlocked, because waiting in an
+        // election does not block that session.
         _group.Acquire(_b, "x");
         _group.Acquire(_a, Concurrent("x"));
         Assert.Equal(0, _group.State.FindLongWaits(90 * Minute).Deadlocked);

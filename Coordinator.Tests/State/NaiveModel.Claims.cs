@@ -3,7 +3,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>The model's grants, waits, queue order and wait-for relation.</summary>
+/// <summary>
+/// The part of the reference model that grants resources, orders the wait queues and detects deadlocks.
+/// </summary>
 internal sealed partial class NaiveModel
 {
     private static IEnumerable<ModelPart> PartsOf(AcquireLock acquire)
@@ -32,7 +34,8 @@ internal sealed partial class NaiveModel
 
     private bool HasRoom(ModelClaim claim, ModelPart part)
     {
-        // The minimum hold also applies after the holder has downgraded the lock.
+        // The resource is unavailable during a lock delay and during a holder's minimum hold time, even if that holder
+        // has downgraded the lock to shared.
         if (_delays.ContainsKey((part.Kind, part.Name)) || Holders(part.Kind, part.Name).Any(h => h.Claim.LeastEnd > _logTime))
             return false;
         (ModelClaim Claim, ModelPart Part)[] others = [.. Holders(part.Kind, part.Name)
@@ -199,7 +202,10 @@ internal sealed partial class NaiveModel
             claim.Session.Requests[claim.Request] = request with { Answer = answer };
     }
 
-    /// <summary>Returns whether a newly queued claim waits for its own session through other sessions.</summary>
+    /// <summary>
+    /// Returns whether a newly queued acquire request creates a deadlock, in which its session waits for itself through
+    /// other sessions.
+    /// </summary>
     private bool IsDeadlock(ModelClaim claim)
     {
         ModelSession self = claim.Session!;
@@ -261,17 +267,22 @@ internal sealed partial class NaiveModel
 
         public long AskedAt { get; init; }
 
-        /// <summary>The end of the original acquire's hold.</summary>
+        /// <summary>
+        /// The log time at which the original acquire request's maximum hold time or lease expires. Reentrant acquire
+        /// requests can have their own end times.
+        /// </summary>
         public long OwnEnd { get; set; }
 
-        /// <summary>The longest lock delay that any of the claim's holds requested.</summary>
+        /// <summary>The longest lock delay that the original acquire request or any reentrant one specified.</summary>
         public long LockDelayUs { get; set; } = asked?.LockDelayUs ?? 0;
 
         public long Token { get; set; }
 
         public long GrantedAt { get; set; }
 
-        /// <summary>The end of the minimum hold, before which no other session is granted the resource.</summary>
+        /// <summary>
+        /// The log time at which the minimum hold time ends. No other session is granted the resource before then.
+        /// </summary>
         public long LeastEnd => GrantedAt + (asked?.AtLeastUs ?? 0);
 
         public long TokenBefore { get; set; }
@@ -294,8 +305,10 @@ internal sealed partial class NaiveModel
 
         public void SetEnd() => Due = Parts.Min(part => part.End);
 
-        /// <summary>Ends one hold.</summary>
-        /// <returns>Whether no unexpired hold remains.</returns>
+        /// <summary>
+        /// Releases one hold, which is either the original acquisition of a resource or a reentrant one.
+        /// </summary>
+        /// <returns>True if no unexpired hold on the resource remains.</returns>
         public bool EndHold(ModelPart part, ModelHold hold, long logTime)
         {
             part.Holds.Remove(hold);
@@ -335,19 +348,20 @@ internal sealed partial class NaiveModel
         public long Floor { get; set; }
 
         /// <summary>
-        /// The session's entries into the resource, each with its request and whether shared access is sufficient.
+        /// The session's acquisitions of the resource, including reentrant ones. Each records its request id and
+        /// whether it needs only shared access.
         /// </summary>
         public List<ModelHold> Holds { get; } = [];
 
-        /// <summary>The end of the longest hold.</summary>
+        /// <summary>The log time at which the last of the session's holds on the resource expires.</summary>
         public long End => Holds.Select(hold => hold.Ends).DefaultIfEmpty().Max();
 
         public ModelHold? Own => Holds.Find(hold => hold.IsOwn);
 
-        /// <summary>Finds the hold of an acquire.</summary>
+        /// <summary>Finds the hold that an acquire request created.</summary>
         /// <param name="acquire">
-        /// The request ID. An unknown ID selects the original acquire's hold. Zero, or a missing original hold, selects
-        /// the latest hold.
+        /// The request id. An unknown id selects the hold of the original acquire request. If the id is zero, or the
+        /// original hold no longer exists, the latest hold is selected.
         /// </param>
         public ModelHold HoldOf(long acquire) =>
             (acquire == 0

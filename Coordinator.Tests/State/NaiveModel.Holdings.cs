@@ -4,7 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// The reference model of grants, which keeps all claims in one list with their requirements for each resource.
+/// The part of the reference model that handles lock, semaphore, election and lease commands. It keeps all granted and
+/// waiting acquire requests (claims) in one list.
 /// </summary>
 internal sealed partial class NaiveModel
 {

@@ -29,7 +29,7 @@ internal readonly record struct Answer(
 
 /// <summary>
 /// A deliberately simple reference implementation of the state machine. It keeps one list of sessions and one list of
-/// claims in entry order, and uses linear searches.
+/// acquire requests in log order, and uses linear searches.
 /// </summary>
 internal sealed partial class NaiveModel(StateSettings settings)
 {
@@ -130,7 +130,8 @@ internal sealed partial class NaiveModel(StateSettings settings)
         bool kept = command.CancelWait is null && command.EndSession is null;
         bool givesBack = GivesBack(what);
         bool isFull = kept && session.Requests.Values.Count(request => GivesBack(request.What) == givesBack) >= settings.OpenRequestsPerSession;
-        // Beyond the limit, allow only requests that actually release something.
+        // If the session has reached its limit of open requests, allow only requests that actually release or downgrade
+        // a lock.
         if (isFull && (!givesBack || (command.DowngradeLock is { } downgrade && !EndsExclusive(session, downgrade))))
             return Answer.Refused(ErrorCode.TooManyOpenRequests);
         Answer answer = InSession(session, command);

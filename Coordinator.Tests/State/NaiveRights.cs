@@ -110,7 +110,8 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
     private bool MayWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
 
     /// <summary>
-    /// Maps a rollout's key to its settings prefix, because a rollout has the same permissions as its settings.
+    /// Maps the key that stores a settings rollout to the prefix of the settings that it changes. A rollout requires
+    /// the same permissions as those settings.
     /// </summary>
     private static string SettingsOf(string name) =>
         name.StartsWith("~releases/", StringComparison.Ordinal) ? name["~releases/".Length..] : name;

@@ -5,7 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests how membership entries change a group's peers (rule 1). The group starts with voters 1, 2 and 3.
+/// Tests how membership change entries in the log change a group's peers, and that a peer id is used only once (safety
+/// rule 1). The group starts with voters 1, 2 and 3.
 /// </summary>
 public sealed class PeerChangeTests
 {
@@ -38,7 +39,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Several_voters_change_jointly_and_a_removed_peer_stays_listed_until_joint_consensus_ends()
+    public void Peer_removed_through_joint_consensus_stays_listed_until_the_joint_consensus_ends()
     {
         _group.ChangePeers(Group.Add(4));
         _group.ChangePeers(Group.Promote(4), Group.Remove(1));
@@ -124,7 +125,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Peer_change_in_a_normal_entry_is_rejected()
+    public void Peer_change_in_an_ordinary_log_entry_is_rejected()
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { Group.Remove(1) } } };
 

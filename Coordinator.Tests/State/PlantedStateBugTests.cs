@@ -4,8 +4,8 @@ using Xunit.Sdk;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Verifies that the state's property tests detect their planted bugs. These tests run last because they load the test
-/// assembly a second time, after which an Orleans silo in this process would find each type twice.
+/// Verifies that the property tests of the state machine detect deliberately planted bugs. These tests run last because
+/// they load the test assembly a second time. After that, an Orleans silo in this process would find each type twice.
 /// </summary>
 [Trait("Category", "Long")]
 [Collection(Name)]
@@ -38,12 +38,12 @@ public sealed class PlantedStateBugTests
 
     private static void CheckQuotas() => QuotaPropertyTests.Check();
 
-    /// <summary>Asserts that the check fails with the bug planted.</summary>
-    /// <param name="check">A static method.</param>
+    /// <summary>Asserts that a property test fails when the named bug is planted.</summary>
+    /// <param name="check">The property test, which must be a static method.</param>
     private static void AssertNoticed(string name, Action check)
     {
         Action planted = PlantedProgram.With(PlantedBugs.Named(name)).Its(check);
-        // The check must fail on an assertion, not with an unrelated exception.
+        // The property test must fail on an assertion, not with an unrelated exception.
         Assert.IsAssignableFrom<XunitException>(Assert.Throws<XunitException>(planted).InnerException);
     }
 }

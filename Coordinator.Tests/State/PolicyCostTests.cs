@@ -4,7 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests the cost of an access policy change, which is a single entry that blocks the group while it is applied.
+/// Tests the CPU cost of changing the access policy. The change is a single log entry, so the Raft group is blocked
+/// while it is applied.
 /// </summary>
 public sealed class PolicyCostTests
 {

@@ -8,7 +8,7 @@ public sealed class QueryTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Query_response_includes_the_position_that_it_reflects()
+    public void Query_response_includes_the_log_position_of_the_state_that_was_read()
     {
         _group.Put("a", "1");
 
@@ -44,7 +44,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Truncated_holder_list_has_the_first_holders_the_callers_grants_and_the_number_omitted()
+    public void Truncated_holder_list_keeps_the_first_holders_and_those_of_the_requested_session()
     {
         string words = new('w', Limits.LabelBytesMax);
         long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * Group.Second, metadata: words))];
@@ -118,7 +118,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Session_query_returns_its_lock_names_and_remaining_time()
+    public void Session_query_returns_the_locks_that_the_session_holds_and_its_remaining_time()
     {
         long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
         long b = _group.Create(ttl: 60 * Group.Second);
@@ -136,7 +136,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Session_query_returns_grants_of_every_kind_and_their_release_requests()
+    public void Session_query_lists_held_resources_of_every_kind_and_shows_requests_to_release_them()
     {
         long session = _group.Create();
         _group.Acquire(session, Group.Permits("s", 2, of: 5));

@@ -169,7 +169,8 @@ public sealed class QuotaPropertyTests
         private Command Draw(Identity who)
         {
             (long session, Identity owner) = _sessions.Count == 0 ? (0, who) : Pick(_sessions);
-            // A command in another identity's session would usually just be rejected.
+            // Use a session only if the caller owns it, because a command in another identity's session would usually
+            // just be rejected.
             if (!owner.Equals(who) || _random.Next(6) == 0)
                 session = 0;
             return _random.Next(session == 0 ? 6 : 14) switch

@@ -32,7 +32,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Rejection_and_its_retry_report_the_quota_kind_limit_and_scope()
+    public void Quota_rejection_names_the_exceeded_quota_and_a_retry_gets_the_same_rejection()
     {
         _group.Set(Prefix("shop/", QuotaKind.Keys, 1));
         long session = _group.Session(Shop);
@@ -77,7 +77,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Waiting_acquire_reserves_quota_so_that_a_later_grant_cannot_exceed_it()
+    public void Waiting_acquire_request_counts_toward_the_quota_so_that_a_later_grant_cannot_exceed_it()
     {
         _group.Set(Of("shop", QuotaKind.Holdings, 2), Of("batch", QuotaKind.Waiters, 1));
         long shop = _group.Session(Shop), batch = _group.Session(Batch);
@@ -88,7 +88,8 @@ public sealed class QuotaTests
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "a", Wait));
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "b", Wait));
         Assert.Equal(ErrorCode.QuotaExceeded, _group.Acquire(Shop, shop, "c"));
-        // A lock that is already held reports LockNotAcquired regardless of the quota.
+        // Acquiring a lock that another session holds fails with LockNotAcquired, even though the quota is also
+        // exhausted.
         Assert.Equal(ErrorCode.LockNotAcquired, _group.Acquire(Shop, shop, "d"));
         _group.Apply(Batch, new Command { SessionId = batch, EndSession = new EndSession() });
 
@@ -127,7 +128,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Key_is_charged_to_its_last_writer_and_a_key_from_before_the_policy_is_not_charged()
+    public void Key_counts_toward_the_quota_of_the_identity_that_last_wrote_it()
     {
         _group.Put(new Identity(), "old");
         _group.Set(Everybody(QuotaKind.Keys, 1));

@@ -29,7 +29,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Repeated_acquire_returns_the_same_token_even_after_the_release()
+    public void Repeated_acquire_request_returns_the_same_token_even_after_the_lock_was_released()
     {
         long token = _group.Acquire(_a, "x", request: 1).Result.Token;
         _group.Release(_a, "x", request: 2);
@@ -52,7 +52,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Repeated_queued_acquire_keeps_its_position_and_returns_the_original_entry_index()
+    public void Repeated_acquire_request_keeps_its_position_in_the_wait_queue()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, "x", Group.Unbounded, request: 1);
@@ -68,7 +68,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Repeated_acquire_whose_entry_expires_the_holder_returns_the_grant()
+    public void Repeated_acquire_request_is_granted_if_its_own_timestamp_expires_the_holders_session()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -82,7 +82,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Wait_that_timed_out_is_stored_as_not_acquired()
+    public void Repeat_of_an_acquire_request_that_timed_out_returns_LockNotAcquired()
     {
         _group.Acquire(_b, "x");
         _group.Acquire(_a, "x", 1 * Group.Second, request: 1);
@@ -131,7 +131,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Request_id_reused_for_another_operation_or_name_is_rejected()
+    public void Request_id_reused_for_a_different_operation_or_key_is_rejected()
     {
         _group.Put("k", "1", _a, request: 1);
 

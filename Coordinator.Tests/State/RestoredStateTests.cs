@@ -5,14 +5,14 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests what a restored group keeps, what it discards and when it grants locks again (rule 19).</summary>
+/// <summary>Tests what a restored group keeps, what it discards and when it grants locks again (safety rule 19).</summary>
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
     private const long HoldBack = 60 * Group.Second;
 
     [Fact]
-    public void Restore_keeps_the_configuration_and_ends_all_sessions_grants_and_waits()
+    public void Restore_keeps_the_configuration_and_discards_all_sessions_locks_and_waiters()
     {
         Group before = Lively(out long session);
         Group after = Restore(before);
@@ -26,7 +26,7 @@ public sealed class RestoredStateTests
         Group.IsRefused(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
         // The log of forced releases is kept.
         Assert.Single(after.State.Query(new Query { ListForcedReleases = new ListForcedReleases() }).ForcedReleases);
-        // The source group is unchanged.
+        // The group that the backup was taken from is unchanged.
         Assert.Equal(session, before.HolderOf("lock"));
     }
 
@@ -44,7 +44,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Acquires_of_every_kind_are_rejected_with_GrantsHeldBack_during_the_grace_period()
+    public void Acquire_requests_of_every_kind_are_rejected_during_the_grace_period_after_a_restore()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -58,7 +58,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Waiters_are_granted_in_order_after_the_grace_period_with_tokens_above_all_earlier_ones()
+    public void Waiters_are_granted_in_order_with_higher_tokens_when_the_grace_period_after_a_restore_ends()
     {
         Group before = Lively(out _);
         long highest = before.LastIndex;
@@ -83,7 +83,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period()
+    public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period_after_a_restore()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -99,7 +99,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Wait_that_times_out_during_the_grace_period_fails_with_GrantsHeldBack()
+    public void Wait_that_times_out_during_the_grace_period_after_a_restore_fails_with_GrantsHeldBack()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -112,7 +112,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Replica_started_from_a_snapshot_taken_in_the_grace_period_ends_it_at_the_same_time()
+    public void Grace_period_after_a_restore_ends_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -132,7 +132,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Snapshot_with_a_holder_during_the_grace_period_is_rejected()
+    public void Snapshot_with_a_lock_holder_during_the_grace_period_after_a_restore_is_rejected()
     {
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
@@ -148,8 +148,8 @@ public sealed class RestoredStateTests
 
         Assert.Equal(Length(FeatureLevels.First), Length(FeatureLevels.StateHashInLog));
         Assert.Equal(Length(FeatureLevels.StateHashInLog) + sizeof(long), Length(FeatureLevels.GrantsHeldBack));
-        // A restored group is at least at the level that supports the grace period, regardless of the source's level
-        // (rule 25).
+        // A restore raises the group to at least the feature level that supports the grace period, even if the backup
+        // has a lower level (safety rule 25).
         var old = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.First));
         Assert.Equal(FeatureLevels.GrantsHeldBack, Restore(old).State.FeatureLevel);
@@ -158,7 +158,7 @@ public sealed class RestoredStateTests
     [Theory]
     [InlineData(0)]
     [InlineData(long.MaxValue)]
-    public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_leaves_no_headroom(long start)
+    public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_is_too_large(long start)
     {
         Group before = Lively(out _);
         Assert.Throws<ArgumentOutOfRangeException>(
@@ -166,17 +166,17 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Longest_hold_is_the_longest_holder_ttl_plus_its_lock_delay()
+    public void Longest_hold_time_is_the_longest_session_ttl_of_a_holder_plus_its_lock_delay()
     {
         Group group = Lively(out _);
         Assert.Equal((30 + 7) * Group.Second, StateContents.Of(group.State).LongestHoldUs);
-        // A restored group's remaining grace period counts as a hold, because the earlier cluster's holders may still
-        // be running.
+        // In a restored group, the remaining grace period counts as hold time, because lock holders of the original
+        // cluster may still be running.
         Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
     }
 
     [Fact]
-    public void A_lease_counts_toward_the_remaining_hold_only_until_it_expires()
+    public void A_lease_counts_toward_the_remaining_hold_time_only_until_it_expires()
     {
         Group group = new();
         group.Apply(Lease("lease"), stamp: Group.Second);
@@ -188,7 +188,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_bound_keys()
+    public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_session_bound_keys()
     {
         Group before = Lively(out _);
         long last = before.State.Revision;

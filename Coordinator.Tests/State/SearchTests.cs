@@ -4,14 +4,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests the search for grants and keys by part of a name, in which each response examines a limited number of items.
+/// Tests searching for locks, other resources and configuration keys by part of their name. Each search request
+/// examines a limited number of entries.
 /// </summary>
 public sealed class SearchTests
 {
     private readonly Group _group = new();
 
     [Fact]
-    public void Search_finds_all_kinds_by_name_with_any_page_size()
+    public void Search_finds_locks_elections_and_semaphores_by_name_with_any_page_size()
     {
         long session = _group.Create(metadata: "Worker-7");
         string[] names = ["a", "a/b", "a/c", "b", "b/a", "c"];
@@ -32,7 +33,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void Search_finds_grants_by_the_labels_and_session_metadata_of_holders_and_waiters()
+    public void Search_finds_locks_by_the_labels_and_session_metadata_of_holders_and_waiters()
     {
         long holder = _group.Create(metadata: "Worker-7"), waiter = _group.Create(metadata: "api-1");
         _group.Acquire(holder, new AcquireLock { Name = "x", Label = "Nightly run" });
@@ -54,7 +55,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void Search_over_many_names_stops_at_its_limit_and_resumes_from_the_cursor()
+    public void Search_over_many_keys_stops_at_its_scan_limit_and_resumes_from_the_cursor()
     {
         for (int i = 0; i <= HoldingSearch.LooksMax; i++)
             _group.Put($"k/{i:00000}", "");

@@ -52,7 +52,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Session_with_several_different_grants_must_specify_which_to_release()
+    public void Session_that_acquired_a_semaphore_twice_must_specify_which_permits_to_release()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 4));
         _group.Acquire(_a, Group.Permits("s", 2, of: 4));
@@ -64,7 +64,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Each_kind_of_grant_has_its_own_namespace()
+    public void Locks_semaphores_elections_and_leases_have_separate_namespaces()
     {
         _group.Acquire(_a, "n");
 
@@ -103,7 +103,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public void Lowering_the_limit_keeps_held_permits_and_fails_waits_that_exceed_the_new_limit()
+    public void Lowering_the_limit_keeps_held_permits_and_fails_waiting_requests_that_exceed_the_new_limit()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 4));
         _group.Acquire(_a, Group.Permits("s", 3, of: 4));

@@ -62,7 +62,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Keep_alive_extends_the_deadline_from_its_own_time()
+    public void Keep_alive_extends_the_session_deadline_from_the_time_of_the_keep_alive()
     {
         long session = _group.Create(ttl: 10 * Group.Second);
 
@@ -73,7 +73,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Older_keep_alive_does_not_shorten_the_deadline()
+    public void Older_keep_alive_does_not_shorten_the_session_deadline()
     {
         long session = _group.Create(ttl: 10 * Group.Second);
         _group.KeepAlive(4 * Group.Second, session);
@@ -84,7 +84,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Keep_alive_queued_during_a_pause_prevents_expiry_by_that_pause()
+    public void Keep_alive_that_was_queued_while_the_leader_was_paused_prevents_the_session_from_expiring()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 
@@ -109,7 +109,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Timestamp_expires_a_session_before_the_command_in_the_same_entry_can_use_it()
+    public void Entry_whose_timestamp_expires_a_session_cannot_use_that_session_for_its_command()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 
@@ -120,7 +120,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Repeated_create_with_the_nonce_of_a_live_session_returns_that_session()
+    public void Creating_a_session_with_the_nonce_of_a_live_session_returns_that_session()
     {
         long session = _group.Create(nonce: Nonce);
 
@@ -129,7 +129,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Repeated_create_extends_the_session_like_a_keep_alive()
+    public void Repeating_a_create_session_request_extends_the_session_like_a_keep_alive()
     {
         long session = _group.Create(ttl: 10 * Group.Second, nonce: Nonce);
 
@@ -140,7 +140,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Create_with_the_nonce_of_an_ended_session_returns_a_new_session()
+    public void Creating_a_session_with_the_nonce_of_an_ended_session_returns_a_new_session()
     {
         long first = _group.Create(nonce: Nonce);
         _group.End(first);
@@ -151,10 +151,10 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Creates_without_a_nonce_always_return_different_sessions() => Assert.NotEqual(_group.Create(), _group.Create());
+    public void Creating_sessions_without_a_nonce_always_returns_different_sessions() => Assert.NotEqual(_group.Create(), _group.Create());
 
     [Fact]
-    public void Ending_a_session_reports_the_reason_and_a_repeat_returns_SessionNotFound()
+    public void Ending_a_session_reports_the_reason_and_ending_it_again_returns_SessionNotFound()
     {
         long session = _group.Create();
 

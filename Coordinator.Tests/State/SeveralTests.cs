@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests acquiring several resources at once (rule 20), and deadlock detection between sessions.</summary>
+/// <summary>Tests acquiring several resources at once (safety rule 20), and deadlock detection between sessions.</summary>
 public sealed class SeveralTests
 {
     private readonly Group _group = new();
@@ -20,7 +20,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Several_resources_are_granted_by_one_entry_with_one_token_and_a_floor_for_each()
+    public void Request_for_several_resources_is_granted_atomically_with_one_token_and_a_token_floor_for_each()
     {
         long reader = _group.Acquire(_b, Group.Shared("y")).Result.Token;
 
@@ -32,7 +32,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_failed_try_for_several_resources_leaves_no_grant_or_wait()
+    public void A_failed_attempt_to_acquire_several_resources_holds_none_and_leaves_no_waiter()
     {
         _group.Acquire(_b, "y");
 
@@ -49,7 +49,7 @@ public sealed class SeveralTests
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
         long several = _group.LastIndex;
 
-        // x is free, but the request reserves it after its first 250 ms.
+        // Lock x is free, but the waiting request for x and y reserves it after waiting for 250 ms.
         _group.Advance(Group.Second);
         Group.IsRefused(_group.Acquire(_c, "x"), ErrorCode.LockNotAcquired);
         _group.Acquire(_c, "x", Group.Unbounded);
@@ -63,7 +63,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_holder_passes_the_request_that_it_blocks_and_all_waiters_behind_that_request()
+    public void A_session_that_blocks_a_multi_resource_request_can_acquire_its_other_resources_ahead_of_all_waiters()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -76,7 +76,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_request_for_several_resources_yields_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
+    public void A_multi_resource_request_lets_others_pass_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -93,7 +93,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_request_for_several_resources_is_never_passed_before_the_upgrade_is_confirmed()
+    public void A_multi_resource_request_is_never_overtaken_before_the_feature_level_upgrade_is_confirmed()
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
         (long holder, long waiter) = (group.Create(), group.Create());
@@ -113,11 +113,12 @@ public sealed class SeveralTests
         }
     }
 
-    // The state hash covers this order, so it must match the order in versions that do not support yields.
+    // The state hash depends on the order in which waiters are granted. That order must therefore match older versions,
+    // in which a request for several resources never lets other requests pass.
     [Theory]
     [InlineData(0)]
     [InlineData(Group.Second)]
-    public void A_yield_does_not_change_the_order_of_grants_before_the_upgrade_is_confirmed(long stampUs)
+    public void Waiters_are_granted_in_the_order_of_older_versions_until_the_feature_level_upgrade_is_confirmed(long stampUs)
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KnownBefore));
         (long holder, long several, long single) = (group.Create(), group.Create(), group.Create());
@@ -188,7 +189,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_deadlock_is_reported_only_if_a_blocked_holder_would_have_to_release()
+    public void A_semaphore_wait_is_a_deadlock_only_if_it_needs_permits_from_a_holder_that_is_itself_blocked()
     {
         _group.Acquire(_a, Group.Permits("s", 2, of: 2));
         Group.IsRefused(_group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded)), ErrorCode.DeadlockDetected);
@@ -201,7 +202,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_session_with_concurrent_work_is_never_part_of_a_deadlock()
+    public void A_session_that_declares_concurrent_work_is_never_reported_as_deadlocked()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "y");

@@ -18,7 +18,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void Shared_holders_coexist_and_their_floor_is_the_lowest_token_held()
+    public void Shared_holders_coexist_and_their_token_floor_is_the_lowest_token_still_held()
     {
         long first = _group.Acquire(_a, Group.Shared("x")).Result.Token;
 
@@ -62,7 +62,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_shared_request_is_granted_with_earlier_shared_waiters_if_its_entry_expires_the_holder()
+    public void A_shared_request_whose_timestamp_expires_the_holder_is_granted_together_with_earlier_shared_waiters()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, "x");
@@ -75,7 +75,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void An_upgrade_by_the_only_holder_is_granted_immediately_with_a_new_token()
+    public void A_lock_upgrade_by_the_only_holder_is_granted_immediately_with_a_new_token()
     {
         long shared = _group.Acquire(_a, Group.Shared("x")).Result.Token;
         _group.Acquire(_b, Group.Exclusive("x", Group.Unbounded));
@@ -88,7 +88,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void An_upgrade_waits_at_the_head_of_the_queue_and_a_second_one_fails_with_UpgradeInProgress()
+    public void A_lock_upgrade_waits_at_the_head_of_the_queue_and_a_second_upgrade_fails_with_UpgradeInProgress()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Shared("x"));
@@ -157,7 +157,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void Reentry_must_be_requested_and_needs_a_matching_release()
+    public void Reentering_a_lock_requires_the_reentrant_flag_and_a_matching_release()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
         Group.IsRefused(_group.Acquire(_a, "x"), ErrorCode.LockAlreadyHeld);
@@ -172,7 +172,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_canceled_reentry_is_released_only_once_even_if_the_cancel_is_repeated()
+    public void Canceling_a_reentrant_acquire_request_twice_decrements_the_hold_count_only_once()
     {
         long token = _group.Acquire(_a, "x", request: 1).Result.Token;
         _group.Acquire(_a, new AcquireLock { Name = "x", Reentrant = true }, request: 2);

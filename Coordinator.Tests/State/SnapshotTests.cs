@@ -45,7 +45,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_state_loaded_from_a_snapshot_expires_sessions_and_grants_waits_like_the_original()
+    public void A_state_loaded_from_a_snapshot_expires_sessions_and_grants_locks_like_the_original()
     {
         Group group = Lively();
         Group copy = group.Copy();
@@ -85,7 +85,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void The_hash_differs_for_logs_that_differ_in_a_single_value_or_timestamp()
+    public void The_state_hash_differs_for_logs_that_differ_in_a_single_value_or_timestamp()
     {
         Group original = new();
         original.Apply(PutCommand);
@@ -267,8 +267,8 @@ public sealed class SnapshotTests
     }
 
     /// <summary>
-    /// Creates three jobs. One is running and has an earlier run, one awaits a retry, and one has just lost its last
-    /// instance.
+    /// Creates three jobs. The first is running and has an earlier run, the second is waiting for a retry, and the
+    /// third has just lost the last application instance that registered it.
     /// </summary>
     private static void RunJobs(Group group)
     {

@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Applies random logs and checks the results against a naive model, against an observer of client-visible guarantees,
-/// and against copies loaded from intermediate snapshots.
+/// Applies random logs to the state and checks the results in three ways: against a simple reference model, against the
+/// guarantees that clients can observe, and against copies loaded from intermediate snapshots.
 /// </summary>
 public sealed class StatePropertyTests
 {
@@ -112,7 +112,8 @@ public sealed class StatePropertyTests
     {
         Assert.Equal(expected, Answer.Of(result.Result));
         Assert.Equal(result.Result.Outcome == Outcome.Queued, result.WaitIndex != 0);
-        // The order of several grants within one entry is unspecified. It only has to be the same on all replicas.
+        // Sort before comparing. When one log entry ends several waits, their order is unspecified and only has to be
+        // the same on all replicas.
         Assert.Equal(
             model.WaitsEnded.OrderBy(e => e.Entry),
             group.Effects.WaitsEnded.Select(e => (e.EntryIndex, Answer.Of(e.Result))).OrderBy(e => e.EntryIndex));

@@ -8,7 +8,7 @@ public sealed class StateSizeTests
     private readonly Group _group = new();
 
     [Fact]
-    public void The_size_of_sessions_locks_leases_and_results_matches_the_snapshot_and_drops_when_they_end()
+    public void The_estimated_state_size_is_close_to_the_snapshot_size_and_drops_to_zero_when_all_sessions_end()
     {
         int empty = _group.Snapshot().Length;
         string name = new('n', 200);
@@ -39,7 +39,7 @@ public sealed class StateSizeTests
     }
 
     [Fact]
-    public void The_size_includes_jobs_with_their_runs_and_followers()
+    public void The_estimated_state_size_includes_jobs_with_their_runs_and_registered_sessions()
     {
         var jobs = new JobGroup(_group);
         List<long> sessions = [.. Enumerable.Range(0, 30).Select(_ => jobs.Create())];
@@ -63,7 +63,7 @@ public sealed class StateSizeTests
     }
 
     [Fact]
-    public void The_configuration_size_includes_the_name_of_each_keys_writer()
+    public void The_configuration_size_includes_the_name_of_the_identity_that_wrote_each_key()
     {
         string writer = new('w', 1000);
         _group.Apply(new Command { PutConfig = new PutConfig { Key = "a" }, Identity = new Identity { Name = writer } });

@@ -5,15 +5,16 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests the cost of stored results. A client with a pending wait retains the results of all its later requests.
-/// Thousands of such clients must not pause the group during a state comparison or at the start of a snapshot.
+/// Tests the cost of the request results that a group stores to detect retries. While a client waits for a lock, the
+/// group retains the results of all its later requests. Thousands of such clients must not pause the group when it
+/// computes a state hash or starts a snapshot.
 /// </summary>
 public sealed class StoredResultsTests
 {
     private const int Sessions = 300;
 
     [Fact]
-    public void State_comparison_and_snapshot_start_do_not_iterate_over_stored_results()
+    public void Computing_the_state_hash_and_starting_a_snapshot_do_not_iterate_over_stored_request_results()
     {
         Group few = WithResults(1), many = WithResults(500);
         Assert.InRange(many.State.Freeze().BeginningBytes, 1, few.State.Freeze().BeginningBytes + 1);

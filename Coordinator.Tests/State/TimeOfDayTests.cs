@@ -6,7 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests the wall-clock time that entries carry, which is only displayed and never affects a decision.
+/// Tests the wall-clock time that log entries carry. It is used only for display and lookup, and never affects a
+/// decision.
 /// </summary>
 public sealed class TimeOfDayTests
 {
@@ -17,7 +18,7 @@ public sealed class TimeOfDayTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Puts_and_deletes_record_the_time_of_their_entry()
+    public void Configuration_writes_and_deletions_record_the_wall_clock_time_of_their_log_entry()
     {
         long first = Put("a", "1", Night);
         Put("a", "2", Night + Hour);
@@ -28,7 +29,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void Small_clock_skew_never_moves_the_time_backward_but_a_clock_that_was_set_back_is_accepted()
+    public void Recorded_time_ignores_a_small_backward_clock_skew_but_follows_a_clock_that_was_set_back_further()
     {
         Put("a", "1", Night);
         Put("a", "2", Night - CoordinationState.ClocksDifferMs);
@@ -71,7 +72,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void The_time_is_ignored_below_its_feature_level()
+    public void The_wall_clock_time_is_not_recorded_below_the_TimesOfDay_feature_level()
     {
         Group late = AtLevel(FeatureLevels.TimesOfDay - 1), early = AtLevel(FeatureLevels.TimesOfDay - 1);
         foreach ((Group group, long unixMs) in new[] { (late, Night), (early, 0L) })

@@ -59,7 +59,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_retry_returns_the_branch_and_revision_without_values_and_is_not_executed_again()
+    public void A_retried_transaction_is_not_executed_again_and_returns_its_branch_and_revision_without_values()
     {
         long session = _group.Create();
         _group.Put("a", "secret");

@@ -39,7 +39,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void An_upgrade_is_granted_before_all_waiters_as_soon_as_the_readers_have_released()
+    public void A_lock_upgrade_is_granted_before_all_waiters_as_soon_as_the_other_readers_have_released()
     {
         _group.Acquire(_a, Group.Shared("x"));
         long token = _group.Acquire(_b, Upgradeable("x")).Result.Token;
@@ -96,7 +96,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Releasing_an_upgradeable_lock_ends_its_upgrade_and_ending_the_session_releases_the_lock()
+    public void Releasing_an_upgradeable_lock_fails_its_pending_upgrade_and_ending_the_session_releases_the_lock()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
@@ -134,10 +134,11 @@ public sealed class UpgradeableLockTests
     }
 
     /// <summary>
-    /// The group must behave like a version at that level, which rejects the request based on the fields that it knows.
+    /// A group at an earlier feature level must behave like an older Coordinator version. That version ignores the
+    /// unknown Upgradeable field and rejects the remaining request as invalid.
     /// </summary>
     [Fact]
-    public void A_group_at_an_earlier_level_rejects_upgradeable_locks_with_the_same_hash_as_an_older_version()
+    public void Group_at_an_earlier_feature_level_rejects_upgradeable_locks_exactly_like_an_older_version()
     {
         Group old = AtLevelBefore();
         Group older = AtLevelBefore();
@@ -154,7 +155,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Only_an_upgradeable_acquire_requires_the_UpgradeableLocks_feature_level()
+    public void Only_acquiring_an_upgradeable_lock_requires_the_UpgradeableLocks_feature_level()
     {
         Assert.Equal(FeatureLevels.UpgradeableLocks, FeatureLevels.Required(new Command { AcquireLock = Upgradeable("x") }));
         Assert.Equal(FeatureLevels.First, FeatureLevels.Required(new Command { AcquireLock = Group.Upgrade("x") }));

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks the client-visible guarantees using only what clients can observe. It applies the simulator's ledger and
-/// grant invariants, and checks that nothing is executed twice or granted after it was canceled.
+/// Checks the guarantees that are visible to clients, using only what clients can observe. It applies the simulator's
+/// lock invariants, and checks that no request is executed twice or granted after it was canceled.
 /// </summary>
 internal sealed class Witness
 {
@@ -69,7 +69,8 @@ internal sealed class Witness
 
     private void SeeChange(Command command, CommandResult result)
     {
-        // Each session that ended may have used a revision to delete its keys.
+        // The revision can increase by more than one, because each session that ended may have used a revision to
+        // delete its session-bound keys.
         Assert.InRange(result.Revision, _revision + 1, _revision + 1 + _endedSince);
         _revision = result.Revision;
         _endedSince = 0;

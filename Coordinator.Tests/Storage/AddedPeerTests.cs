@@ -6,7 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests adding and removing the rows of a peer (rule 1).</summary>
+/// <summary>Tests adding and removing the rows of a peer (safety rule 1).</summary>
 public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly Guid StorageId = new("6f1f3c5e-5d3b-4a52-9d2a-4f6d3a0c1b77");
@@ -183,7 +183,8 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
         }
 
         time.Asked.Clear();
-        // Block the removal, because a command that completes before it is awaited creates no timer.
+        // Lock the row to block the removal, because a command that completes before it is awaited creates no timeout
+        // timer for the test to observe.
         await ExecuteAsync("BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 4 FOR UPDATE");
         Task<bool> removal = database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None);
         // The assumed minimum disk throughput is 2 MiB per second.

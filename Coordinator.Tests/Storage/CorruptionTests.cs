@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests that corrupt, missing or rolled-back data is reported and never served (rule 9).</summary>
+/// <summary>Tests that corrupt, missing or rolled-back data is reported and never served (safety rule 9).</summary>
 public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
 {
     [Theory]
@@ -48,7 +48,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     public async Task A_corrupt_disk_page_affects_only_the_peers_whose_rows_it_contains()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
-        // All pages after the first contain only rows of peer 2.
+        // Write the entries so that every page of the log table after the first contains only rows of peer 2.
         await database.WriteAsync(Write(await ActivateAsync(database, 1), 1, null, Entry(11, data: new string('x', 1500))));
         await database.WriteAsync(Write(
             await ActivateAsync(database, 2), 1, null, [.. Enumerable.Range(11, 20).Select(index => Entry(index, data: new string('y', 1500)))]));
@@ -148,7 +148,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
 
     [Fact]
     public void The_checksum_algorithm_is_stable() =>
-        // Existing databases contain checksums that were computed this way.
+        // Existing databases contain checksums that were computed with this algorithm, so the value must never change.
         Assert.Equal(KnownChecksum, RowChecksums.Entry(Key(1), Entry(11, 1, "a known row", stamp: 42)));
 
     private const int KnownChecksum = -361765560;

@@ -6,7 +6,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests the shared epoch read of rule 6 and the database checks of rule 7.</summary>
+/// <summary>
+/// Tests the query that reads the epochs of all peers (safety rule 6) and the database health checks (safety rule 7).
+/// </summary>
 public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
@@ -71,7 +73,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         {
             await ExecuteAsync("ALTER SYSTEM SET full_page_writes = off");
             await ExecuteAsync("SELECT pg_reload_conf()");
-            await UntilAsync(() => Task.FromResult(database.Health.Refusals.Count > 0), "the refusal");
+            await UntilAsync(() => Task.FromResult(database.Health.Refusals.Count > 0), "the health check to reject the server");
 
             Assert.Contains("full_page_writes", database.Health.Refusals[0], StringComparison.Ordinal);
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
@@ -90,7 +92,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Rejected_server_is_used_again_soon_after_it_is_fixed_without_waiting_for_the_regular_check()
+    public async Task Rejected_PostgreSQL_server_is_used_again_soon_after_its_settings_are_fixed()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenAsync(Options(), time);
@@ -104,7 +106,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
                     time.EndMinute();
                     return Task.FromResult(database.Health.Refusals.Count > 0);
                 },
-                "the refusal");
+                "the health check to reject the server");
         }
         finally
         {
@@ -148,7 +150,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Health_reports_hidden_snapshots_until_the_role_is_allowed_to_read_statistics()
+    public async Task Health_check_reports_that_MVCC_snapshots_are_hidden_until_the_role_can_read_statistics()
     {
         string role = $"{Database}_plain";
         await ExecuteAsync($"CREATE ROLE {role} LOGIN PASSWORD 'plain'");
@@ -194,7 +196,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [InlineData("pg_stat_replication", "backend_xmin")]
     public async Task Old_snapshot_held_by_a_standby_or_replication_slot_raises_the_alarm(string view, string column)
     {
-        // Shadow the server's own view, which would need a real standby.
+        // Replace PostgreSQL's system view with a fake one, because filling the real view would require a standby.
         await ExecuteAsync($"CREATE TABLE public.held (id xid); CREATE VIEW public.{view} AS SELECT id AS {column} FROM public.held");
         PeerDatabaseOptions options = Options();
         PeerDatabase database = await OpenBootstrappedAsync(options with

@@ -7,7 +7,8 @@ using Coordinator.Tests.Postgres;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// Tests rules 2 to 4: how a second activation, a row lock and other peers in the same statement affect a write.
+/// Tests how a write is affected by a second activation of its peer, by a row lock, and by other peers in the same
+/// statement (safety rules 2 to 4).
 /// </summary>
 public sealed class FenceTests(PostgresServer server) : StorageTest(server)
 {
@@ -15,7 +16,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
         "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'UPDATE coordinator.peer%')";
 
     [Fact]
-    public async Task Write_sent_after_another_activation_is_fenced()
+    public async Task Write_of_an_old_activation_is_rejected_after_another_activation_takes_over()
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -30,7 +31,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Takeover_between_the_snapshot_and_the_row_lock_of_a_write_fences_the_write()
+    public async Task Write_is_rejected_if_its_peer_is_taken_over_after_the_statement_starts_but_before_it_locks_the_row()
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -50,7 +51,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData(WriteStep.AfterRowLock)]
     [InlineData(WriteStep.AtCommit)]
-    public async Task Takeover_waits_for_a_write_that_holds_the_row_lock_and_then_loads_it(WriteStep step)
+    public async Task Takeover_waits_for_a_write_that_holds_the_row_lock_and_then_loads_the_written_entries(WriteStep step)
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();
@@ -69,7 +70,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task In_a_shared_statement_only_the_writes_of_fenced_busy_and_missing_peers_fail()
+    public async Task Failed_writes_of_some_peers_do_not_affect_other_writes_in_the_same_statement()
     {
         await TakeAllStepsAsync();
         PeerDatabase database = await OpenAsync();
@@ -167,7 +168,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
             Task<WriteOutcome> write;
             do
             {
-                // Writes do not wait until the server has applied the setting, so repeat until one does.
+                // PostgreSQL applies the setting asynchronously, so keep writing until one write waits for the standby.
                 number++;
                 write = database.WriteAsync(Write(peer, number, null, Entry(SnapshotIndex + number)));
                 await UntilAsync(async () => write.IsCompleted || await QueryAsync<bool>($"SELECT EXISTS (SELECT {Waiting})"), "a wait for the standby");

@@ -7,8 +7,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// Tests rule 4: how reactivation resolves writes with an unknown outcome, whether they committed, failed or are still
-/// pending.
+/// Tests how reactivating a peer resolves a write with an unknown outcome, whether the write committed, failed or is
+/// still pending (safety rule 4).
 /// </summary>
 public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
 {
@@ -35,7 +35,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Write_whose_backend_is_terminated_before_commit_is_unknown_and_reactivation_finds_it_missing()
+    public async Task Write_whose_backend_is_terminated_before_commit_has_an_unknown_outcome_and_is_not_stored()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -53,7 +53,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Batch_that_reaches_the_server_after_the_reactivation_is_fenced()
+    public async Task Write_that_reaches_PostgreSQL_after_the_reactivation_is_rejected()
     {
         PostgresProxy proxy = StartProxy();
         PatientTime time = new();
@@ -67,7 +67,8 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(1L, await QueryAsync<long>("SELECT write_seq FROM coordinator.peer WHERE peer_id = 1"));
         LoadedPeer again = await ReactivatedAsync(database, peer, 1);
 
-        // The batch executes only now, so merely reading the row would have given the wrong outcome.
+        // Let the delayed write reach PostgreSQL only now. If the reactivation had only read the row without changing
+        // the epoch, this write would still commit.
         long answered = proxy.AnsweredBytes;
         proxy.Release();
         await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the response to the late batch");
@@ -78,7 +79,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Watchdog_times_out_a_write_on_a_stopped_backend_and_the_late_write_is_fenced()
+    public async Task Write_to_a_frozen_backend_times_out_and_is_rejected_when_the_backend_resumes()
     {
         PatientTime time = new();
         PeerDatabaseOptions options = Options() with { WriteTimeout = TimeSpan.FromMinutes(1) };
@@ -108,7 +109,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Peer_is_unavailable_while_a_stopped_backend_holds_its_row_and_recovers_afterward()
+    public async Task Peer_is_unavailable_while_a_frozen_backend_locks_its_row_and_recovers_afterward()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -144,7 +145,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Reactivation_after_a_lost_response_and_a_takeover_is_superseded()
+    public async Task Retried_reactivation_is_superseded_if_another_activation_took_over_after_the_lost_response()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -167,12 +168,12 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Epoch_reissued_by_a_restored_database_is_recognized_as_another_activation()
+    public async Task Activation_is_superseded_when_a_restored_database_reissues_its_epoch_to_another_activation()
     {
         PeerDatabase hanging = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(hanging);
 
-        // As it was before that activation.
+        // Simulate a database restore by resetting the row to its state before the activation.
         await ExecuteAsync("UPDATE coordinator.peer SET epoch = epoch - 1, activation = gen_random_uuid() WHERE peer_id = 1");
         PeerDatabase database = await OpenAsync();
         LoadedPeer peer = await ActivateAsync(database);

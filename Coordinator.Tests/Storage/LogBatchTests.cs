@@ -76,7 +76,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_silo_started_before_the_batch_table_existed_replaces_batched_entries_of_a_peer_it_takes_over()
+    public async Task Silo_started_before_the_log_batch_table_existed_can_replace_entries_stored_in_that_table()
     {
         HasBatches = false;
         PeerDatabase earlier = await OpenBootstrappedAsync();

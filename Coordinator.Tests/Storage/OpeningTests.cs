@@ -137,7 +137,8 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
             await ActivateAsync(database, peer);
             await ActivateAsync(database, 1);
             Assert.Equal(ReleasedVersion, await VersionAsync());
-            // The level of peer 3 is unreadable, and peer 2 belongs to a group that can still be rolled back.
+            // Remove the peer that blocks the migration. The feature level of peer 3 is unreadable, and peer 2 is still
+            // at the previous level.
             await ExecuteAsync($"DELETE FROM coordinator.peer WHERE peer_id = {peer}");
         }
 
@@ -217,7 +218,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
         await Assert.ThrowsAnyAsync<Npgsql.NpgsqlException>(() => OpenAsync(options));
     }
 
-    /// <summary>The Helm chart supplies the password this way, as a mounted secret.</summary>
+    /// <summary>The Helm chart supplies the database password in a file, as a mounted secret.</summary>
     [Fact]
     public async Task A_password_in_a_file_is_read_for_each_new_connection()
     {

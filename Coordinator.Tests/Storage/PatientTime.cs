@@ -7,8 +7,8 @@ namespace Coordinator.Tests.Storage;
 /// long timeouts can be triggered early.
 /// </summary>
 /// <param name="least">
-/// The duration from which a timer counts as long, or <see langword="null"/> for one minute. A long timeout is extended
-/// to at least one minute.
+/// The minimum duration of a timer that counts as long, or <see langword="null"/> for one minute. A long timeout is
+/// extended to at least one minute.
 /// </param>
 internal sealed class PatientTime(TimeSpan? least = null) : TimeProvider
 {

@@ -5,22 +5,24 @@ namespace Coordinator.Tests.Storage;
 /// <summary>The points at which a write statement can be paused inside the server.</summary>
 public enum WriteStep
 {
-    /// <summary>The statement has taken its snapshot but has not locked the peer's row yet.</summary>
+    /// <summary>The statement has taken its MVCC snapshot but has not locked the peer's row yet.</summary>
     BeforeRowLock,
 
     /// <summary>The row is locked and updated, but the log is not written yet.</summary>
     AfterRowLock,
 
-    /// <summary>Only the commit remains, and the result rows are being sent to the client.</summary>
+    /// <summary>
+    /// The statement has finished and its result rows are being sent to the client, but it has not committed yet.
+    /// </summary>
     AtCommit,
 
-    /// <summary>Only the commit remains of a transaction that wrote a snapshot chunk.</summary>
+    /// <summary>A transaction has written a snapshot chunk but has not committed yet.</summary>
     AtChunkCommit,
 }
 
 /// <summary>
-/// Pauses writes of entries or chunks at a given step, using triggers that wait for an advisory lock that the test
-/// holds.
+/// Pauses writes of log entries or snapshot chunks inside PostgreSQL at a given step. It installs triggers that wait
+/// for an advisory lock that the test holds.
 /// </summary>
 internal sealed class PausedWrites(NpgsqlConnection admin)
 {

@@ -54,7 +54,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     [InlineData(8, 9, "The database was rolled back: it has activation 8")]
     [InlineData(8, 8, "Activation 8 has taken over this peer")]
     [InlineData(9, 6, "Activation 9 has taken over this peer")]
-    public async Task A_durability_marker_ahead_of_the_activation_is_reported_before_the_peer_participates(
+    public async Task Durability_marker_that_is_ahead_of_the_activation_is_reported_before_the_peer_starts_to_participate(
         long stored, long held, string saying)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -74,12 +74,12 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         Assert.StartsWith(saying, why, StringComparison.Ordinal);
         Assert.Equal(own, Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync()).Mark);
 
-        // A verdict is recorded regardless of which activation wrote the marker before.
+        // A finding of data loss (the verdict) is recorded even if another activation wrote the marker last.
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default, why) });
         Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync());
     }
 
-    /// <summary>A durability marker that contains the mark of another activation.</summary>
+    /// <summary>A fake durability marker that always reports the storage position of another activation.</summary>
     private sealed class WitnessOfAnother(StorageMark held) : IWitness
     {
         public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => throw new NotSupportedException();

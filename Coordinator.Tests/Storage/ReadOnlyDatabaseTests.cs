@@ -10,7 +10,7 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests that a database that an operator has made read-only is treated like a standby (rule 7).</summary>
+/// <summary>Tests that a database that an operator has made read-only is treated like a standby (safety rule 7).</summary>
 public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(server)
 {
     private const string ReadOnly = "SET default_transaction_read_only = on";
@@ -70,11 +70,12 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await green.ExecuteAsync($"ALTER DATABASE {Database} RESET default_transaction_read_only");
         await green.RestoreAsync(Database, dump);
 
-        // The statement changes the default of new sessions only.
+        // ALTER DATABASE changes the default only for new sessions, so the open connections remain writable.
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
 
         await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the switch to the other host");
-        // Only a failed write causes a reactivation, which records the identity of the new database.
+        // The next write must fail although the new host is writable. The failure causes a reactivation, which records
+        // the identity of the new database.
         if (writesBeforeReactivation)
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         peer = Activated(await ReactivateAsync(database, peer, 1));
@@ -86,7 +87,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_open_connection_detects_ALTER_DATABASE_without_the_periodic_health_check(bool writes)
+    public async Task An_open_connection_detects_that_the_database_became_read_only_without_the_periodic_health_check(bool writes)
     {
         await OpenBootstrappedAsync();
         FakeTimeProvider time = new();
@@ -106,7 +107,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     }
 
     [Fact]
-    public async Task The_durability_marker_follows_its_peer_to_the_writable_host()
+    public async Task The_durability_marker_is_written_to_the_writable_host_after_a_switchover()
     {
         PostgresServer green = await Server.OtherAsync();
         await green.ExecuteAsync($"CREATE DATABASE {Database}");
@@ -142,7 +143,8 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await ExecuteAsync("SELECT pg_reload_conf()");
         await UntilAsync($"SELECT current_setting('default_transaction_read_only') = '{expected}'");
 
-        // The server accepts a connection only after it has signaled all existing sessions.
+        // Open a new connection to wait for the reload. PostgreSQL accepts it only after it has signaled all existing
+        // sessions to reload the configuration.
         await (await Server.ConnectAsync(Database)).DisposeAsync();
     }
 }

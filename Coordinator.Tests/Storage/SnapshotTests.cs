@@ -168,7 +168,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         SnapshotPointer pointer = await WriteChunksAsync(database, peer, 2, SnapshotIndex, [2]);
         await database.WriteAsync(Write(peer) with { Snapshot = pointer });
 
-        // Fail any larger delete, to simulate a timeout.
+        // Install a trigger that fails any statement that deletes more than 16 chunks, to simulate a timeout.
         await ExecuteAsync(
             """
             CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS
@@ -190,7 +190,8 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         LoadedPeer peer = await ActivateAsync(database);
         SnapshotPointer pointer = await WriteChunksAsync(database, peer, 1, SnapshotIndex, [7, 7]);
 
-        // The new snapshot is not current yet and has the same snapshot ID, so only the epoch distinguishes the two.
+        // Write a chunk from the old activation with the same snapshot ID as the new activation's pending snapshot.
+        // Only the epoch distinguishes the two.
         SnapshotPointer stale = await WriteChunksAsync(database, old, 1, SnapshotIndex, [6]);
         Assert.Equal(WriteOutcome.Fenced, await database.WriteAsync(Write(old) with { Snapshot = stale }));
         await database.DeleteSnapshotsExceptAsync(old.Key, stale, CancellationToken.None);

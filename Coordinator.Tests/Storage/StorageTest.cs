@@ -96,7 +96,8 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     }
 
     /// <summary>
-    /// Applies all schema steps as if they were confirmed, because the snapshots in these tests have no feature level.
+    /// Applies all schema migration steps regardless of the feature level that they require, because the snapshots in
+    /// these tests have no feature level.
     /// </summary>
     protected Task TakeAllStepsAsync() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))]);
 
@@ -119,7 +120,10 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static LoadedPeer Activated(ActivationResult result) =>
         Assert.IsType<ActivationResult.Activated>(result).Peer;
 
-    /// <summary>Creates the write with the given one-based <paramref name="number"/> of an activation.</summary>
+    /// <summary>
+    /// Creates a write for the peer. <paramref name="number"/> is the one-based position of the write within the peer's
+    /// activation.
+    /// </summary>
     protected static PeerWrite Write(LoadedPeer peer, int number = 1, HardState? state = null, params Entry[] entries) =>
         new()
         {

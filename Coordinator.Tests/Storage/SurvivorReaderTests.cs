@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Storage;
 public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
-    public async Task A_corrupt_entry_covered_by_the_snapshot_disqualifies_the_voter_but_keeps_its_log()
+    public async Task Corrupt_entry_that_the_snapshot_covers_marks_the_peer_as_damaged_but_its_log_is_still_read()
     {
         await WriteAsync(12);
         await ExecuteAsync(
@@ -20,8 +20,8 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
             """);
 
         SurvivingDatabase found = await ReadAsync();
-        // A silo would quarantine this peer at startup. A plan that counted it would report a quorum that the silos
-        // could not form.
+        // The peer must be reported as damaged, because a silo would quarantine it at startup. A recovery plan that
+        // counted it as a voter would report a quorum that the silos could not form.
         Assert.Equal(found.Survivors[0].Key, Assert.Single(found.Damaged).Key);
         Assert.Contains($"index {SnapshotIndex}: checksum", found.Survivors[0].Damage, StringComparison.Ordinal);
         Assert.Equal(12, found.Survivors[0].LastIndex);
@@ -65,7 +65,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task A_corrupt_page_of_single_entries_does_not_affect_earlier_batches()
+    public async Task A_corrupt_page_in_the_log_table_does_not_affect_earlier_entries_in_the_log_batch_table()
     {
         await TakeAllStepsAsync();
         await using (PeerDatabase database = await PeerDatabase.OpenAsync(Options(), TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None))

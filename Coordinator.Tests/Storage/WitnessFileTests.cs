@@ -69,7 +69,8 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
         foreach (StorageWitness earlier in (StorageWitness[])[Known(8, 5), Known(9, 4), Known(8, 100), Known(100, 4)])
             Assert.Equal(Known(9, 5).Mark, await WriteAsync(earlier));
         Assert.Equal(Known(9, 5), File.Read());
-        // The verdict of an earlier activation is still stored, and is never overwritten.
+        // A finding of data loss (the verdict) is stored even if it comes from an earlier activation, and a later
+        // verdict never overwrites it.
         await WriteAsync(Known(8, 5, "It went back."));
         await WriteAsync(Known(10, 5, "Once more."));
         Assert.Equal(Known(10, 5, "It went back."), File.Read());
@@ -78,7 +79,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Concurrent_writes_keep_the_highest_mark()
+    public async Task Concurrent_marker_writes_keep_the_highest_storage_position()
     {
         const int Writers = 24;
         StorageMark[] held = await Task.WhenAll(Enumerable.Range(1, Writers).Reverse().Select(
@@ -101,7 +102,7 @@ public sealed class WitnessFileTests(PostgresServer server) : StorageTest(server
     }
 
     [Fact]
-    public async Task Sightings_are_stored_with_a_write_and_verified_on_load()
+    public async Task Recorded_progress_of_other_peers_is_stored_with_a_write_and_verified_on_load()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);

@@ -32,9 +32,12 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         Assert.Equal(SnapshotData, loaded.Snapshot.Data.ToArray());
     }
 
-    /// <summary>Under load, nearly every write includes sightings of the other peers' storage.</summary>
+    /// <summary>
+    /// A sighting records how far another peer's storage has progressed. Under load, nearly every write includes
+    /// sightings, so they must not prevent the fast path.
+    /// </summary>
     [Fact]
-    public async Task An_append_with_sightings_uses_the_fast_path_and_stores_them()
+    public async Task An_append_that_records_the_progress_of_other_peers_uses_the_fast_path_and_stores_that_progress()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -42,7 +45,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         PeerSighting[] seen = [];
         for (int i = 1; i <= 4; i++)
         {
-            // The third write has no new sightings.
+            // The third write carries no new progress of the other peers, so the stored value must stay unchanged.
             seen = i == 3 ? seen : [new PeerSighting(new PeerId(2), new StorageMark(peer.StorageId, 1, i))];
             PeerWrite write = Write(peer, i, null, Entry(10 + i)) with { Sightings = i == 3 ? null : seen };
             Assert.Equal(i == 1 ? null : 10 + i, tails.AfterAppend(write));
@@ -71,7 +74,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_conflicting_tail_is_overwritten_whether_the_new_one_is_shorter_or_longer()
+    public async Task Conflicting_log_entries_are_overwritten_by_a_shorter_or_longer_replacement()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -120,7 +123,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     [InlineData(0, 2, 12, "a lower term")]
     [InlineData(1, 2, 11, "a lower commit index")]
     [InlineData(1, 2, 14, "a commit index above the last entry")]
-    public async Task A_hard_state_that_moves_backward_is_rejected(long term, long vote, long commit, string why)
+    public async Task A_write_with_an_invalid_term_vote_or_commit_index_is_rejected(long term, long vote, long commit, string why)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -152,7 +155,8 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         string data = new('x', 1 << 20);
         TimeSpan least = Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2);
-        // Retry, because a write that completes before it is awaited creates no timer.
+        // Try up to three writes, because a write that completes before it is awaited creates no timeout timer for the
+        // test to observe.
         for (int write = 1; write <= 3 && !time.Asked.Any(asked => asked >= least); write++)
             await database.WriteAsync(Write(peer, write, null, [.. Enumerable.Range(3 + (8 * write), 8).Select(index => Entry(index, data: data))]));
 

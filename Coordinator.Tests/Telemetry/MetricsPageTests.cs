@@ -27,7 +27,7 @@ public sealed partial class MetricsPageTests
     public void Shipped_alerts_and_dashboards_query_only_existing_metrics(string file, int atLeast)
     {
         IReadOnlySet<string> series = Instruments.PrometheusSeries();
-        // Exclude label names, which have no unit and at most two words.
+        // Exclude label names such as coordinator_group, which match the same pattern as metric names.
         string[] asked = [.. Asked().Matches(Read(file)).Select(match => match.Value).Distinct().Where(name => !IsLabel(name))];
         Assert.InRange(asked.Length, atLeast, 1000);
         Assert.Empty(asked.Except(series));
@@ -48,7 +48,7 @@ public sealed partial class MetricsPageTests
     {
         ['{', .. var one, '}'] => one switch
         {
-            // These units stay singular, mostly because the gauge is a 0 or 1 flag.
+            // The documentation keeps these units singular, mostly because their gauges are 0 or 1 flags.
             "peer" or "leader" or "group" or "database" or "term" => one,
             "entry" => "entries",
             "loss" => "losses",

@@ -50,7 +50,7 @@ public sealed class MetricsReaderTests : IDisposable
     }
 
     [Fact]
-    public void Counters_sum_by_tags_and_gauge_series_disappear_when_no_longer_reported()
+    public void Counters_are_summed_per_tag_set_and_gauge_series_disappear_when_no_longer_reported()
     {
         Counter<long> losses = _meter.CreateCounter<long>("b.losses", "{loss}");
         List<Measurement<long>> peers = [new(1, new KeyValuePair<string, object?>("peer", 1)), new(0, new KeyValuePair<string, object?>("peer", 2))];

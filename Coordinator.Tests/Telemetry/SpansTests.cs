@@ -32,7 +32,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task Native_request_creates_a_server_span_under_the_client_span_under_the_caller_span()
+    public async Task Client_request_creates_nested_caller_client_and_server_spans()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
@@ -49,7 +49,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task Periodic_instance_reports_create_no_span()
+    public async Task Periodic_status_reports_of_application_instances_create_no_span()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
@@ -83,7 +83,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task Http_request_creates_a_child_span_named_after_its_route_and_a_health_check_creates_none()
+    public async Task Http_requests_other_than_health_checks_create_a_child_span_named_after_the_route()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         using Activity caller = _callers.StartActivity("work")!;

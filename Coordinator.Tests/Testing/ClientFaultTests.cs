@@ -42,7 +42,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Handle_that_a_disconnected_client_released_automatically_is_disposed_without_advancing_time()
+    public async Task Disposing_an_expired_lock_handle_of_a_disconnected_client_does_not_require_advancing_time()
     {
         await using TestCluster cluster = new();
         CoordinatorClient worker = cluster.CreateClient("worker");
@@ -55,7 +55,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Fence_admits_two_concurrent_permit_holders_until_both_are_replaced()
+    public async Task Fence_accepts_concurrent_semaphore_holders_and_rejects_them_after_a_later_holder_writes()
     {
         await using TestCluster cluster = new();
         TestFence store = new();
@@ -71,7 +71,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Code_of_a_paused_client_resumes_before_it_is_notified_of_the_loss()
+    public async Task Code_of_a_paused_client_resumes_before_it_is_notified_that_its_lock_was_lost()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();

@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Testing;
 public sealed class HostedClientTests
 {
     [Fact]
-    public async Task Application_client_connects_and_its_leader_service_stops_before_the_next_one_starts()
+    public async Task Leader_service_of_a_disconnected_application_stops_before_the_next_leader_starts()
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -54,7 +54,7 @@ public sealed class HostedClientTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Leader_service_that_hands_over_stops_and_its_instance_campaigns_again(bool returns)
+    public async Task Leader_service_that_hands_over_leadership_stops_and_becomes_a_candidate_again(bool returns)
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -80,7 +80,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Leader_service_that_returns_on_a_release_request_campaigns_again()
+    public async Task Leader_service_that_exits_after_a_release_request_becomes_a_candidate_again()
     {
         await using TestCluster cluster = new();
         List<string> log = [];
@@ -97,8 +97,8 @@ public sealed class HostedClientTests
 
         static async Task UntilAskedAsync(HoldingHandle leadership, CancellationToken stopping)
         {
-            // The continuation runs synchronously inside the cancellation callback, before the service's own token is
-            // canceled.
+            // The code after the await runs synchronously inside the ReleaseRequested callback. The method therefore
+            // returns before the service's stopping token is canceled.
             TaskCompletionSource asked = new();
             using CancellationTokenRegistration registration = leadership.ReleaseRequested.Register(asked.SetResult);
             await asked.Task;
@@ -120,7 +120,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Standby_of_a_multi_leader_service_never_waits_long_enough_to_trigger_the_long_wait_warning()
+    public async Task Standby_of_a_service_with_several_leaders_does_not_trigger_the_long_wait_warning()
     {
         await using TestCluster cluster = new();
         CoordinatorClient others = cluster.CreateClient(configure: options => options.SessionTtl = TimeSpan.FromHours(1));
@@ -131,7 +131,7 @@ public sealed class HostedClientTests
             .PostConfigure<CoordinatorClientOptions>(options => options.SessionTtl = TimeSpan.FromHours(1)));
         await standby.StartAsync();
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(16));
-        // Write an entry to bring log time up to date.
+        // Write a value to advance the log time, from which the waiting time is computed.
         await others.Configuration.PutAsync("a", "b");
 
         TimeSpan waited = Assert.Single((await others.Semaphores.DescribeAsync("work"))!.Waiters).Waited;
@@ -142,7 +142,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Standby_wait_is_not_rejected_as_a_deadlock_when_the_leader_waits_for_the_standby()
+    public async Task Leader_can_wait_for_a_lock_held_by_a_standby_candidate_without_a_deadlock_error()
     {
         await using TestCluster cluster = new();
         CoordinatorClient leader = cluster.CreateClient(configure: options => options.RefusesDeadlocks = true);
@@ -164,10 +164,10 @@ public sealed class HostedClientTests
         Func<HoldingHandle, CancellationToken, Task>? work = null)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        // The application's own setup.
+        // Register the client as the application itself would.
         builder.Services.AddCoordinatorClient(options => options.Endpoints.Add("http://coordinator.example:7400"));
         services(builder.Services);
-        // The test's overrides.
+        // Redirect the client to the test cluster and its clock.
         builder.Services.PostConfigure<CoordinatorClientOptions>(cluster.Connect);
         builder.Services.AddSingleton<TimeProvider>(cluster.Time);
         builder.Services.AddSingleton<Action<string>>(what => tell($"{name} {what}"));
@@ -184,7 +184,8 @@ public sealed class HostedClientTests
     {
         IHost host = Build(cluster, name, tell, services => services.AddLeaderService<Worker>("work"), log, work);
         await host.StartAsync();
-        // The service campaigns in the background. Wait for it, so that the next host queues behind it.
+        // The service joins the election in the background. Wait until it has joined, so that the next host queues
+        // behind it.
         using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
         while (!await TakesPartAsync(host.Services.GetRequiredService<CoordinatorClient>()))
         {

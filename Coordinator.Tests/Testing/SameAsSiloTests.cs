@@ -22,7 +22,9 @@ public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGr
         Assert.InRange(real.Count, 25, 100);
     }
 
-    /// <summary>Runs a sequence of calls and records their results. None of the calls needs time to advance.</summary>
+    /// <summary>
+    /// Runs a sequence of client calls and records their results. None of the calls requires the test clock to advance.
+    /// </summary>
     private static async Task<List<string>> TalkAsync(CoordinatorClient one, CoordinatorClient other)
     {
         List<string> said = [];
@@ -91,7 +93,8 @@ public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGr
         async Task SayAsync(Func<Task> refused)
         {
             Exception e = await Assert.ThrowsAnyAsync<Exception>(refused);
-            // Omit the message, because tokens, session ids and times differ.
+            // Record only the exception type and code. The message contains tokens, session IDs and times, which differ
+            // between the clusters.
             Say($"{e.GetType().Name} {(e as CoordinatorException)?.Code}");
         }
     }

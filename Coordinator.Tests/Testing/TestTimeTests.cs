@@ -98,7 +98,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Advancing_waits_for_a_briefly_blocked_thread_even_after_another_was_blocked_for_long()
+    public async Task Advancing_time_waits_for_a_briefly_blocked_thread_even_after_it_gave_up_on_another_thread()
     {
         await using TestCluster cluster = new();
         using ManualResetEventSlim released = new();
@@ -125,7 +125,7 @@ public sealed class TestTimeTests
     [InlineData("in the pool")]
     [InlineData("after a task")]
     [InlineData("in the framework's context")]
-    public async Task Advancing_waits_for_work_whose_thread_is_preempted(string where)
+    public async Task Advancing_time_waits_for_work_whose_thread_is_preempted(string where)
     {
         using SlowThreads before = new(atEntering: where != "after a task");
         await using TestCluster cluster = new();
@@ -150,7 +150,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Advancing_waits_for_work_triggered_by_the_loss_of_a_lock()
+    public async Task Advancing_time_waits_for_work_triggered_by_the_loss_of_a_lock()
     {
         using SlowThreads threads = new(atEntering: true);
         await using TestCluster cluster = new();
@@ -174,7 +174,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Untracked_work_delays_advancing_only_briefly()
+    public async Task Work_started_outside_the_test_cluster_delays_advancing_time_only_briefly()
     {
         AsyncLocal<bool> other = new() { Value = true };
         TaskCompletionSource[] steps = [.. Enumerable.Range(0, 80).Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];

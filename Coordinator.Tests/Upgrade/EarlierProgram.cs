@@ -7,7 +7,10 @@ using Coordinator.Tests.Architecture;
 
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>A release that is built once from the repository's history, into its own folder below artifacts/.</summary>
+/// <summary>
+/// An earlier Coordinator release. It is built once from the repository's history, into its own folder under
+/// artifacts/.
+/// </summary>
 internal sealed class EarlierProgram
 {
     private const string LoadProject = "Load";
@@ -18,7 +21,8 @@ internal sealed class EarlierProgram
     private readonly Func<string, Task<string[]>> _prepare;
     private readonly Lazy<Task> _built;
 
-    // Lazy, because waiting for git during class initialization would deadlock with the thread that continues the wait.
+    // Evaluated lazily, because waiting for git during static initialization would deadlock with the thread that runs
+    // the continuation.
     private readonly Lazy<string?> _obstacle;
 
     /// <param name="prepare">Adapts the sources in the given folder and returns the arguments for dotnet build.</param>
@@ -34,19 +38,23 @@ internal sealed class EarlierProgram
     public static EarlierProgram FirstRelease { get; } = new("d1c40026f0cff7a0502a32538fe16d9858c1e132", PrepareFirstReleaseAsync);
 
     /// <summary>
-    /// The release that an unconfirmed upgrade can go back to. Its build includes <see cref="LoadProgram"/>.
+    /// The release that a cluster can be rolled back to until the upgrade is confirmed. Its build includes
+    /// <see cref="LoadProgram"/>.
     /// </summary>
     public static EarlierProgram PreviousRelease { get; } = new("c987366eab88413c2a268c4cfe0f63d99649c707", AddLoadProjectAsync);
 
-    /// <summary>Why the release cannot be built, or null if it can.</summary>
+    /// <summary>The reason why the release cannot be built, or null if it can.</summary>
     public string? SkipReason => _obstacle.Value;
 
     private static string LoadSource => Path.Combine(RepositoryRoot.Path, "Coordinator.Tests", "Upgrade", "LoadProgram.cs");
 
-    /// <summary>A file that is written after each successful build.</summary>
+    /// <summary>The path of the marker file that is written after each successful build.</summary>
     private string Marker => Path.Combine(_folder, "complete");
 
-    /// <summary>Outside the source folder, because the SDK compiles nothing below its output path.</summary>
+    /// <summary>
+    /// The build output folder. It is outside the source folder, because the .NET SDK excludes files under its output
+    /// path from compilation.
+    /// </summary>
     private string Output => Path.Combine(_folder, "built");
 
     /// <summary>Returns the folder that contains Coordinator.Silo.dll.</summary>
@@ -64,7 +72,7 @@ internal sealed class EarlierProgram
     private async Task BuildIfOutdatedAsync()
     {
         Directory.CreateDirectory(Path.GetDirectoryName(_folder)!);
-        // Another test run may be building the same release.
+        // Take a file lock, because another test run may be building the same release.
         using CancellationTokenSource patience = new(Patience);
         await using FileStream alone = await FileLock.TakeAsync(_folder + ".lock", patience.Token);
         string source = Path.Combine(_folder, "source");
@@ -73,7 +81,8 @@ internal sealed class EarlierProgram
         else if (this != PreviousRelease || File.GetLastWriteTimeUtc(Marker) > File.GetLastWriteTimeUtc(LoadSource))
             return;
 
-        // A later compiler may warn about code that was acceptable then. The shared compiler server is already warm.
+        // Do not treat warnings as errors, because a newer compiler may warn about the old code. The shared compiler
+        // server stays enabled, because it is already running.
         await RunAsync(
         [
             "dotnet", "build", .. await _prepare(source), "--verbosity", "quiet", "--nologo", $"-p:ArtifactsPath={Output}",
@@ -95,7 +104,8 @@ internal sealed class EarlierProgram
 
     private static async Task<string[]> PrepareFirstReleaseAsync(string source)
     {
-        // The packages of the Orleans host need a later version than the exact one that this release names.
+        // The first release pins a package to exactly version 10.0.0, but the Orleans host's packages need a later
+        // version, so relax the constraint.
         string packages = Path.Combine(source, "Directory.Packages.props");
         await File.WriteAllTextAsync(
             packages, (await File.ReadAllTextAsync(packages)).Replace("[10.0.0]", "10.0.0", StringComparison.Ordinal));
@@ -103,7 +113,8 @@ internal sealed class EarlierProgram
     }
 
     /// <summary>
-    /// The project references the server, so one build produces the server, the client and the instance.
+    /// Adds a project that compiles <see cref="LoadProgram"/> to the release's sources. The project references the
+    /// server, so one build produces the server, the client and the application instance.
     /// </summary>
     private static async Task<string[]> AddLoadProjectAsync(string source)
     {

@@ -4,7 +4,10 @@ using System.Globalization;
 
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>A running <see cref="LoadProgram"/> and its reports. Disposing kills the process.</summary>
+/// <summary>
+/// A child process that runs <see cref="LoadProgram"/>, together with the events that it has reported. Disposing this
+/// object kills the process.
+/// </summary>
 internal sealed class LoadProcess : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
@@ -13,8 +16,10 @@ internal sealed class LoadProcess : IDisposable
     private readonly ConcurrentQueue<string[]> _reports = [];
     private readonly ConcurrentQueue<string> _log = [];
 
-    /// <param name="assembly">The assembly that contains the program: the tests, or a build of a release.</param>
-    /// <param name="args">The arguments of <see cref="LoadProgram.RunAsync(string[])"/> that follow the id.</param>
+    /// <param name="assembly">
+    /// The assembly that contains the program, which is either the test assembly or a build of an earlier release.
+    /// </param>
+    /// <param name="args">The arguments of <see cref="LoadProgram.RunAsync(string[])"/> that follow the ID.</param>
     public LoadProcess(string id, string assembly, string[] args)
     {
         Id = id;
@@ -24,7 +29,7 @@ internal sealed class LoadProcess : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        // The process is short-lived, so recompiling hot methods costs more than it saves.
+        // Reduce JIT recompilation, which costs more than it saves in this short-lived process.
         info.Environment["DOTNET_TieredPGO"] = "0";
         info.Environment["DOTNET_TC_CallCountThreshold"] = "3E8";
         _process = Process.Start(info)!;
@@ -51,6 +56,7 @@ internal sealed class LoadProcess : IDisposable
         return UntilAsync(() => Reports("round").Count() >= before + 2, "made progress");
     }
 
+    /// <summary>Sends a command to the process and waits for its response.</summary>
     /// <param name="command"><c>describe</c> or <c>confirm LEVEL</c>.</param>
     /// <returns>The upgrade status after the command.</returns>
     public async Task<(int Level, int Possible, bool CanGoBack)> RunAsync(string command)
@@ -95,5 +101,7 @@ internal sealed class LoadProcess : IDisposable
     private string Describe(string problem) => $"Process {Id} {problem}. Its log:\n{string.Join('\n', _log)}";
 }
 
-/// <summary>An interval of <see cref="Stopwatch"/> timestamps in which a process held a name.</summary>
+/// <summary>
+/// The interval, in <see cref="Stopwatch"/> timestamps, during which a process held a lock or other resource.
+/// </summary>
 internal sealed record HeldInterval(string Holder, string Name, bool IsShared, long Token, long From, long To);

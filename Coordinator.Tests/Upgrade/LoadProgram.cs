@@ -10,12 +10,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Upgrade;
 
 /// <summary>
-/// An application that competes for locks and reports every grant and confirmed write on standard output. It reads
-/// commands from standard input and stops when the input ends. Any error or lost lock ends the process.
+/// An application that competes for locks and reports every acquired lock and confirmed write on standard output. It
+/// reads commands from standard input and stops when the input ends. Any error or lost lock ends the process.
 /// </summary>
 /// <remarks>
-/// <see cref="EarlierProgram"/> also compiles this file against the previous release. The file must therefore use
-/// only the public API of that release, and no other file of the tests.
+/// <see cref="EarlierProgram"/> also compiles this file against the previous release. The file must therefore use only
+/// the public API of that release, and no other file of the tests.
 /// </remarks>
 internal sealed class LoadProgram(CoordinatorClient client, string id, bool polls)
 {
@@ -23,9 +23,10 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
     private const string Document = "mixed/document";
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
+    /// <summary>Runs the application.</summary>
     /// <param name="args">
-    /// <c>ID client URL...</c>, <c>ID polling-client URL...</c>, or
-    /// <c>ID instance CONNECTION_STRING CONNECTIONS DATA_FOLDER</c>. A polling client limits each standby wait to 2 s.
+    /// <c>ID client URL...</c>, <c>ID polling-client URL...</c>, or <c>ID instance CONNECTION_STRING CONNECTIONS
+    /// DATA_FOLDER</c>. A polling client waits at most 2 s at a time for leadership.
     /// </param>
     public static async Task RunAsync(string[] args)
     {
@@ -75,7 +76,8 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
             }
             catch (CoordinatorException e) when (e.Code == ErrorCodes.MemberNotUpgraded)
             {
-                // The report shows the unchanged level, and the test tries again.
+                // Ignore the rejection. The report below shows that the feature level is unchanged, and the test
+                // retries the confirmation.
                 await Console.Error.WriteLineAsync(e.Message);
             }
             GroupInfo group = await client.Cluster.DescribeAsync();
@@ -83,7 +85,10 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
         }
     }
 
-    /// <summary>One process leads. The others keep a standby wait open across restarts and the confirmation.</summary>
+    /// <summary>
+    /// Competes in a leader election. One process becomes the leader. The others keep waiting as candidates across
+    /// server restarts and the confirmation of the upgrade.
+    /// </summary>
     private async Task LeadAsync(CancellationToken stopping)
     {
         try
@@ -99,7 +104,7 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
         }
         catch (OperationCanceledException e) when (e.CancellationToken == stopping)
         {
-            // The process stops while it is still on standby.
+            // The process is stopping before it has become the leader.
         }
     }
 
@@ -118,7 +123,10 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
         }
     }
 
-    /// <summary>A lost write or a second holder makes two processes report the same value.</summary>
+    /// <summary>
+    /// Increments a shared counter under a lock and reports the new value. If a write is lost or the lock has two
+    /// holders, two processes report the same value.
+    /// </summary>
     private async Task IncrementAsync()
     {
         await using LockHandle held = await client.Locks.AcquireAsync(Counter, Timeout);
@@ -148,7 +156,10 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
         await HoldAsync(outer);
     }
 
-    /// <summary>A canceled wait that leaves a grant behind blocks every process.</summary>
+    /// <summary>
+    /// Cancels an acquire request at a random time. If the cancellation wrongly left the lock held, every process would
+    /// block.
+    /// </summary>
     private async Task CancelWaitAsync()
     {
         using CancellationTokenSource soon = new(Random.Shared.Next(10));
@@ -159,11 +170,14 @@ internal sealed class LoadProgram(CoordinatorClient client, string id, bool poll
         }
         catch (OperationCanceledException e) when (e.CancellationToken == soon.Token)
         {
-            // The cancellation came before the grant.
+            // The request was canceled before the lock was granted.
         }
     }
 
-    /// <summary>Reports an interval in which the handle was held. All processes share the monotonic clock.</summary>
+    /// <summary>
+    /// Runs the work and reports the interval during which the lock was held. The intervals of all processes are
+    /// comparable, because they share the machine's monotonic clock.
+    /// </summary>
     private static async Task HoldAsync(HoldingHandle held, Func<Task>? work = null)
     {
         long from = Stopwatch.GetTimestamp();

@@ -3,7 +3,9 @@ using Coordinator.Tests.EndToEnd;
 
 namespace Coordinator.Tests.Upgrade;
 
-/// <summary>Load processes of the previous release and of this build, and the checks of what they reported.</summary>
+/// <summary>
+/// Runs load-generating processes from the previous release and from this build, and verifies what they report.
+/// </summary>
 internal sealed class MixedLoad(string previousAssembly) : IDisposable
 {
     private readonly List<LoadProcess> _all = [];
@@ -28,9 +30,10 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
         return process.StopAsync();
     }
 
-    /// <summary>Asserts that no process has raised the feature level, so that going back is still possible.</summary>
+    /// <summary>Asserts that the feature level has not been raised, so that a rollback is still possible.</summary>
     /// <param name="isPrevious">
-    /// Whether the previous release serves. Its CanGoBack refers to an even earlier release.
+    /// Whether the servers run the previous release. That release reports CanGoBack as false, because it refers to an
+    /// even earlier release.
     /// </param>
     public async Task AssertUnconfirmedAsync(bool isPrevious)
     {
@@ -40,22 +43,26 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 
     public async Task ConfirmUpgradeAsync()
     {
-        // The leader rejects the confirmation until it has heard from each restarted member, and the status of other
-        // servers follows with a delay. Confirming again is harmless.
+        // Retry the confirmation, which is idempotent. The leader rejects it until it has heard from each restarted
+        // member, and other servers report the new feature level only after a delay.
         await RunningCluster.UntilAsync(
             async () => await _running[^1].RunAsync($"confirm {FeatureLevels.Known}") == (FeatureLevels.Known, FeatureLevels.Known, false),
             "the upgrade is confirmed");
         await ProgressAsync();
     }
 
-    /// <summary>Stops the processes, the leader of their election first, and checks their reports.</summary>
+    /// <summary>
+    /// Stops the processes one at a time, always starting with the current leader of their election, and verifies their
+    /// reports.
+    /// </summary>
     /// <returns>A summary for the test output.</returns>
     public async Task<string> EndAsync()
     {
         while (_running.Count > 0)
         {
             await _running[0].UntilAsync(() => _running.Exists(process => process.IsLeader), "seen a standby take over");
-            // Each further increment reads the counter, which reveals a lost write of a process that has stopped.
+            // Let the remaining processes increment the counter again. If a write of a stopped process was lost, they
+            // report a duplicate value.
             await ProgressAsync();
             await StopAsync(_running.First(process => process.IsLeader));
         }
@@ -70,7 +77,8 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
     public void Dispose() => _all.ForEach(process => process.Dispose());
 
     /// <summary>
-    /// An exclusive interval overlaps no other interval of its name, and has a higher token than all earlier ones.
+    /// Returns the violations of mutual exclusion. An interval in which a lock was held exclusively must not overlap
+    /// any other interval of the same lock, and must have a higher fencing token than all earlier ones.
     /// </summary>
     internal static IEnumerable<string> Violations(IEnumerable<HeldInterval> intervals) =>
         from name in intervals.GroupBy(interval => interval.Name)
@@ -79,7 +87,8 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
         let later = ordered[index]
         from earlier in ordered.Take(index)
         where !(earlier.IsShared && later.IsShared)
-        // A downgraded lock keeps its token.
+        // An equal token is allowed if the later interval is shared, because a lock keeps its token when it is
+        // downgraded.
         where earlier.To > later.From || later.Token < earlier.Token || (later.Token == earlier.Token && !later.IsShared)
         select $"{later} conflicts with {earlier}";
 }

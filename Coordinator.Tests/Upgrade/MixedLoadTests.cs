@@ -1,7 +1,7 @@
 namespace Coordinator.Tests.Upgrade;
 
 /// <summary>
-/// The check behind <see cref="PreviousReleaseTests"/> finds the violations that it is meant to find.
+/// Tests that the mutual exclusion check used by <see cref="PreviousReleaseTests"/> detects violations.
 /// </summary>
 public sealed class MixedLoadTests
 {
@@ -14,6 +14,6 @@ public sealed class MixedLoadTests
     [InlineData(false, true, 6, 19, 1)]
     [InlineData(true, false, 6, 19, 1)]
     [InlineData(true, true, 4, 19, 0)]
-    public void Overlaps_and_tokens_that_do_not_rise_are_violations(bool isFirstShared, bool isSecondShared, long token, long from, int violations) =>
+    public void Overlapping_lock_intervals_and_non_increasing_fencing_tokens_are_reported_as_violations(bool isFirstShared, bool isSecondShared, long token, long from, int violations) =>
         Assert.Equal(violations, MixedLoad.Violations([new("b", "x", isSecondShared, token, from, 30), new("a", "x", isFirstShared, 5, 10, 20)]).Count());
 }

@@ -8,8 +8,9 @@ using Xunit.Sdk;
 namespace Coordinator.Tests.Upgrade;
 
 /// <summary>
-/// The previous release and this build in one cluster under load. Each test replaces all processes with this build,
-/// goes back, upgrades again, confirms the upgrade, and restarts one process at the new feature level.
+/// Runs the previous release and this build in one cluster under load. Each test upgrades all processes to this build,
+/// rolls them back, and upgrades them again. It then confirms the upgrade and restarts one process at the new feature
+/// level.
 /// </summary>
 [Collection(SiloProcessesOfTwoReleases.Name)]
 [Trait("Category", "Long")]
@@ -19,7 +20,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     private static readonly bool[] PassGoesBack = [false, true, false];
 
     [UpgradeFact]
-    public async Task Cluster_servers_upgrade_and_go_back_under_load_from_old_and_new_clients()
+    public async Task Cluster_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
         RunningCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
         try
@@ -41,13 +42,14 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
-    public async Task Orleans_servers_upgrade_and_go_back_under_load_from_old_and_new_clients()
+    public async Task Orleans_servers_upgrade_and_roll_back_under_load_from_old_and_new_clients()
     {
         OrleansCluster cluster = new() { ProgramFolder = await EarlierProgram.PreviousRelease.FolderAsync() };
         try
         {
             await cluster.InitializeAsync();
-            // The previous release cannot move a peer while an unlimited wait is open on that peer's grain.
+            // Use a polling client, because the previous release cannot move a peer while a request without a timeout
+            // is waiting in that peer's grain.
             await ReplaceServersAsync("polling-client", cluster.Urls, async (silo, program) =>
             {
                 cluster.ProgramFolder = program;
@@ -69,17 +71,21 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     }
 
     [UpgradeFact]
-    public Task Directly_connected_instances_upgrade_and_go_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
+    public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
 
     [UpgradeFact]
-    public Task Instances_connected_through_the_database_upgrade_and_go_back_under_load() => ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
+    public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
-    /// <param name="replace">Restarts a server from a program folder and waits until the cluster is complete.</param>
+    /// <summary>Upgrades and rolls back all servers under load, and then confirms the upgrade.</summary>
+    /// <param name="replace">
+    /// Restarts a server with the build in the given folder, and waits until all servers are running again.
+    /// </param>
     private async Task ReplaceServersAsync(string client, string[] urls, Func<int, string, Task> replace)
     {
         string previous = await EarlierProgram.PreviousRelease.FolderAsync();
         using MixedLoad load = new(await EarlierProgram.PreviousRelease.LoadProgramAsync());
-        // The first client wins the election. An old and a new client wait on standby until after the confirmation.
+        // The first client wins the leader election. One old and one new client remain waiting candidates until the
+        // upgrade has been confirmed.
         LoadProcess leader = load.Start(isPrevious: true, [client, .. urls]);
         await leader.UntilAsync(() => leader.IsLeader, "won the election");
         load.Start(isPrevious: true, [client, .. urls.Reverse()]);
@@ -125,7 +131,7 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
             await ReplaceOldestAsync(isPrevious: false);
             output.WriteLine(await load.EndAsync());
 
-            // As in a rolling deployment, the replacement serves before the oldest instance stops.
+            // As in a rolling deployment, the new instance starts serving requests before the oldest instance stops.
             async Task ReplaceOldestAsync(bool isPrevious)
             {
                 await load.Start(isPrevious, args).ProgressAsync();

@@ -69,7 +69,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
     /// <summary>Upgrades and rolls back the silos under load.</summary>
     /// <param name="replace">
-    /// Restarts a silo with another build and completes when the cluster is complete again.
+    /// Restarts a silo with another build, and completes when all silos are running again.
     /// </param>
     /// <param name="back">The number of silos to roll back, or null for all.</param>
     private async Task ThereAndBackAsync(string earlier, string[] urls, Func<int, string, Task> replace, int? back = null)
@@ -78,7 +78,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         {
             Endpoints = urls,
             RequestTimeout = TimeSpan.FromSeconds(60),
-            // A holder gives up its lock if its session is not confirmed within this time.
+            // Use a long TTL, because the client treats its lock as lost if no keep-alive succeeds within this time.
             SessionTtl = TimeSpan.FromSeconds(60),
         });
         await using ChaosLoad load = new(Connect, seed: 1, "upgraded", pauseMaxMs: 150);
@@ -117,7 +117,10 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Makes the replaced silo the leader, so that each version leads silos of the other version.</summary>
+    /// <summary>
+    /// Makes the restarted silo the leader, so that each version is tested as the leader of silos that run the other
+    /// version.
+    /// </summary>
     internal static async Task LeadAsync(RunningCluster cluster, int silo)
     {
         if (await cluster.LeaderAsync(silo) == silo)

@@ -15,7 +15,7 @@ public sealed class StoredDataTests
 {
     private static readonly HttpClient Http = new();
 
-    /// <summary>Opens the data folder.</summary>
+    /// <summary>Starts a silo on a data folder that the first release created.</summary>
     /// <param name="words">Command-line arguments in addition to the data folder.</param>
     [Theory]
     [InlineData]
@@ -31,7 +31,7 @@ public sealed class StoredDataTests
             await GoOnAsync(home.Address);
             await silo.StopAsync();
         }
-        // Restart on the data as this build has stored it.
+        // Restart the silo to verify that it can also read the data after this build has modified it.
         await using SiloProcess again = SiloProcess.Start(home, words);
         await again.ReadyAsync();
         Assert.Equal("later", await Http.GetStringAsync(new Uri(home.Address, "/v1/config/app/colour")));
@@ -147,7 +147,8 @@ public sealed class StoredDataTests
     }
 
     /// <summary>
-    /// Asserts that the stored waiter is granted the lock, with a higher token, when the stored holder releases it.
+    /// Verifies that the loaded data is still usable. When the lock holder from the dump releases its lock, the waiter
+    /// from the dump must be granted the lock with a higher fencing token.
     /// </summary>
     private static async Task GoOnAsync(Uri silo)
     {

@@ -5,13 +5,17 @@ namespace Coordinator.Contracts;
 /// <summary>The part of <see cref="CommandRules"/> that validates access policies and access tokens.</summary>
 public static class AccessRules
 {
-    /// <summary>The maximum number of roles in a policy. The same limit applies to bindings.</summary>
+    /// <summary>
+    /// The maximum number of roles in an access policy. The same limit applies to the number of role bindings.
+    /// </summary>
     public const int RolesMax = 1000;
 
     /// <summary>The maximum total number of permission grants across all roles.</summary>
     public const int GrantsMax = 10_000;
 
-    /// <summary>The maximum total number of identities and groups across all bindings.</summary>
+    /// <summary>
+    /// The maximum total number of identities and user groups that the role bindings of an access policy can list.
+    /// </summary>
     public const int BoundMax = 100_000;
 
     /// <summary>The maximum number of changes that the audit log can retain.</summary>
@@ -26,15 +30,16 @@ public static class AccessRules
     /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be formatted as a date.</summary>
     public const long UnixMsMax = 253_402_300_799_999;
 
-    /// <summary>The maximum number of groups that a silo can report for one identity.</summary>
+    /// <summary>The maximum number of user groups that one authenticated identity can belong to.</summary>
     public const int GroupsMax = 256;
 
     private const string OperatorsName = "operator";
 
-    /// <summary>
-    /// Returns the name under which an identity appears in records. An identity provider can issue the name "operator"
-    /// to an ordinary user, so that name gets a suffix to distinguish it from the real operator.
-    /// </summary>
+    /// <summary>Returns the name under which a caller's identity is recorded, for example in the audit log.</summary>
+    /// <remarks>
+    /// An identity provider can issue the name "operator" to an ordinary user. Such a name gets a suffix, so that the
+    /// user cannot be mistaken for the cluster's operator.
+    /// </remarks>
     public static string RecordedName(Identity who)
     {
         ArgumentNullException.ThrowIfNull(who);
@@ -89,9 +94,11 @@ public static class AccessRules
         : CheckText("identity", create.Identity) ?? CheckAll("group", create.Groups) ?? CheckLabel("note", create.Note);
 
     /// <summary>
-    /// Validates the upper bound of a token's times. This check must not run when an entry is applied, because existing
-    /// logs can contain tokens that exceed the bound.
+    /// Checks that the creation and expiration times of an access token are not later than <see cref="UnixMsMax"/>.
     /// </summary>
+    /// <remarks>
+    /// This check must not run when a log entry is applied, because existing logs can contain tokens with later times.
+    /// </remarks>
     internal static (ErrorCode, string)? CheckTimes(CreateAccessToken? create) =>
         Math.Max(create?.CreatedUnixMs ?? 0, create?.ExpiresUnixMs ?? 0) > UnixMsMax ? Invalid("The creation and expiration times of an access token must not be later than the year 9999.") : null;
 

@@ -9,8 +9,8 @@ public static class ClusterRules
     public const int ReportedLabelsMax = 16;
 
     /// <summary>
-    /// The maximum number of draft validation results in one instance report. The same limit applies to the rollouts in
-    /// the report.
+    /// The maximum number of validation results for draft settings that an application instance can send in one status
+    /// report. The same limit applies to the number of settings rollouts in the report.
     /// </summary>
     public const int ReportedChecksMax = 16;
 
@@ -45,7 +45,10 @@ public static class ClusterRules
         _ => Invalid("The request is empty or is not supported by this version."),
     };
 
-    /// <summary>Validates an instance report. Its size is limited because silos keep reports in memory.</summary>
+    /// <summary>
+    /// Validates the status report of an application instance. The size of a report is limited because silos keep the
+    /// reports in memory.
+    /// </summary>
     private static (ErrorCode, string)? CheckReport(ReportInstance report)
     {
         if (ResourceName.PrefixProblem(report.Prefix) is { } problem)

@@ -52,8 +52,8 @@ public static partial class CommandRules
         return CheckBranch(command, transaction.Then) ?? CheckBranch(command, transaction.Else) ?? CheckSize(transaction);
     }
 
-    // This check runs last, after nested transactions were rejected, because computing the size recurses to any nesting
-    // depth.
+    // This check must run last, after nested transactions have been rejected. Computing the size is recursive, so
+    // deeply nested transactions could overflow the stack.
     private static (ErrorCode, string)? CheckSize(Transaction transaction) =>
         transaction.CalculateSize() is var bytes && bytes > Limits.RequestBytesMax
             ? (ErrorCode.RequestTooLarge, $"The transaction is {bytes} bytes long, but the maximum is {Limits.RequestBytesMax}.")

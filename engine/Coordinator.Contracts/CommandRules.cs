@@ -8,17 +8,19 @@ public static partial class CommandRules
 {
     private const long MicrosecondsPerTick = TimeSpan.TicksPerMicrosecond;
 
-    /// <summary>
-    /// The value that marks a lock with a minimum hold time. Versions without minimum hold times reject a lock that has
-    /// a value. Without the marker, they would grant the lock to another session too early.
-    /// </summary>
+    /// <summary>The placeholder value that an acquire request must carry if it specifies a minimum hold time.</summary>
+    /// <remarks>
+    /// Older servers that do not support minimum hold times reject any lock request that has a value. Without the
+    /// placeholder, they would ignore the minimum hold time and grant the lock to another session too early.
+    /// </remarks>
     public const string HeldAtLeastValue = "at least";
 
     /// <summary>The length of a session's optional nonce, in bytes.</summary>
     public const int NonceBytes = 16;
 
     /// <summary>
-    /// The wait time of an acquire that waits until it is granted or canceled, or until its session ends.
+    /// The wait time that means "no timeout". An acquire request with this wait time stays queued until it is granted
+    /// or canceled, or until its session ends.
     /// </summary>
     public const long UnboundedWait = -1;
 
@@ -82,11 +84,12 @@ public static partial class CommandRules
     }
 
     /// <summary>
-    /// Validates a command from a client, with the rules of <see cref="Check"/> and additional restrictions.
+    /// Validates a command that a client sent. Applies the rules of <see cref="Check"/> and also rejects the commands
+    /// that clients must not send.
     /// </summary>
     /// <remarks>
-    /// Only a leader can propose batched keep-alives (whose <c>as_of_us</c> is trusted), time advances, feature levels
-    /// and state checks. Only the operator can change the membership.
+    /// Only the Raft leader can propose keep-alive batches (whose <c>as_of_us</c> time is trusted), log time advances,
+    /// feature level upgrades and state hash checks. Only the operator can change the members of a group.
     /// </remarks>
     public static (ErrorCode Code, string Message)? CheckFromClient(Command command) =>
         command.OperationCase is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime

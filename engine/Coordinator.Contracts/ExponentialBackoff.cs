@@ -2,7 +2,10 @@ using System.ComponentModel;
 
 namespace Coordinator.Contracts;
 
-/// <summary>Retry delays that double up to a maximum. Not thread-safe, and not intended for applications.</summary>
+/// <summary>
+/// Computes retry delays that double after each attempt, up to a maximum. This type is not thread-safe and is not
+/// intended for use by applications.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay)
 {
@@ -17,16 +20,22 @@ public sealed class ExponentialBackoff(TimeSpan initialDelay, TimeSpan maxDelay)
         return delay;
     }
 
-    /// <summary>Returns <see cref="NextDelay"/> with jitter.</summary>
+    /// <summary>Returns the result of <see cref="NextDelay"/>, reduced by a random jitter.</summary>
     public TimeSpan NextDelayWithJitter() => ApplyJitter(NextDelay(), Random.Shared);
 
     /// <summary>Restarts the sequence at the initial delay.</summary>
     public void Reset() => _doublings = 0;
 
-    /// <summary>Returns <paramref name="delay"/> * 2^<paramref name="doublings"/>, capped without overflow.</summary>
+    /// <summary>
+    /// Returns <paramref name="delay"/> doubled <paramref name="doublings"/> times, but at most
+    /// <paramref name="maxDelay"/>. The calculation cannot overflow.
+    /// </summary>
     public static TimeSpan GetDelay(TimeSpan delay, TimeSpan maxDelay, int doublings) =>
         Math.ScaleB(delay.Ticks, doublings) is var ticks && ticks < maxDelay.Ticks ? TimeSpan.FromTicks((long)ticks) : maxDelay;
 
-    /// <summary>Returns 50 to 100% of a delay, so that callers that failed together do not retry together.</summary>
+    /// <summary>
+    /// Returns a random time between 50% and 100% of <paramref name="delay"/>, so that callers that failed at the same
+    /// time do not retry at the same time.
+    /// </summary>
     public static TimeSpan ApplyJitter(TimeSpan delay, Random random) => delay * (0.5 + (random.NextDouble() / 2));
 }

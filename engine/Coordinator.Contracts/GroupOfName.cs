@@ -3,8 +3,8 @@ using System.Text;
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Maps a name to its group by its namespace, which is the part before the first '/', or the whole name if it has no
-/// '/'.
+/// Maps the name of a resource or key to the Raft group that stores it. The mapping hashes the name's namespace, which
+/// is the part before the first '/', or the whole name if it has no '/'.
 /// </summary>
 /// <remarks>
 /// All silos and clients must agree on the mapping for the lifetime of a cluster, so the algorithm must never change.

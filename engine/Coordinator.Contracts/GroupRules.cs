@@ -1,11 +1,11 @@
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Determines which group serves a request. All names in a request must belong to that group (rule 21), and a request
-/// without names must specify the group.
+/// Determines which Raft group serves a request. All resource names and keys in a request must belong to the same group
+/// (safety rule 21). A request that contains no names must specify the group.
 /// </summary>
 /// <remarks>
-/// The silo calls this after it has validated the names, regardless of the group that the client computed.
+/// The silo calls this class after it has validated the names. It does not rely on the group that the client computed.
 /// </remarks>
 public static class GroupRules
 {
@@ -151,7 +151,10 @@ public static class GroupRules
     {
         public static Named One(string name) => new(name, IsPrefix: false, HasToBeWhole: false);
 
-        /// <summary>Creates a prefix that a request can restrict to the names in one group.</summary>
+        /// <summary>
+        /// Creates a prefix whose matching names can be in several groups. In that case, the request must specify a
+        /// group and applies only to the names in that group.
+        /// </summary>
         public static Named Prefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: false);
 
         public static Named WholePrefix(string prefix) => new(prefix, IsPrefix: true, HasToBeWhole: true);

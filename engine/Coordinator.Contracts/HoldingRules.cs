@@ -107,15 +107,15 @@ internal static class HoldingRules
             ? Invalid("Only an election candidate can have a value.")
             : CheckLabel("value", acquire.Value);
 
-    // A reentrant acquire or an upgrade applies to exactly one lock.
+    // A reentrant acquire request, or an upgrade from a read lock to a write lock, must specify exactly one lock.
     private static (ErrorCode, string)? CheckVariant(AcquireLock acquire)
     {
         if (acquire.Upgradeable && !(acquire.Shared && acquire.Upgrade))
-            return Invalid("An upgradeable acquire must also set the shared and upgrade flags.");
+            return Invalid("A request for an upgradeable lock must also set the shared and upgrade flags.");
         if (!acquire.Reentrant && !acquire.Upgrade)
             return null;
         if (acquire.Kind != HoldingKind.Lock || acquire.Also.Count > 0)
-            return Invalid("A reentrant acquire or an upgrade must specify a single lock.");
+            return Invalid("A request to reenter or upgrade a lock must specify exactly one lock.");
         return acquire.Upgrade && (acquire.Shared != acquire.Upgradeable || acquire.Reentrant)
             ? Invalid("An upgrade must be exclusive and cannot be reentrant.")
             : null;

@@ -3,10 +3,11 @@ namespace Coordinator.Contracts;
 /// <summary>The part of <see cref="CommandRules"/> that validates commands for scheduled jobs.</summary>
 public static class JobRules
 {
-    /// <summary>
-    /// The value that marks a lock acquired for a job run. Versions without jobs reject a lock that has a value.
-    /// Without the marker, they would start the same run once for every request.
-    /// </summary>
+    /// <summary>The placeholder value that an acquire request must carry if it starts a job run.</summary>
+    /// <remarks>
+    /// Older servers that do not support jobs reject any lock request that has a value. Without the placeholder, they
+    /// would grant an ordinary lock to each request in turn, and the same run would start several times.
+    /// </remarks>
     public const string RunValue = "run";
 
     /// <summary>The maximum length of a failed run's message, in UTF-8 bytes.</summary>
@@ -25,8 +26,8 @@ public static class JobRules
             : CheckTime(change.AsOfUnixMs) ?? CheckName(change.Name);
 
     /// <summary>
-    /// Validates an acquire that starts a job run. A run takes a single lock and never waits for it, because the run
-    /// may already have been started by the time the lock is free.
+    /// Validates an acquire request that starts a job run. The request must be for a single lock and must not wait,
+    /// because another instance may already have started the run by the time the lock is free.
     /// </summary>
     internal static (ErrorCode, string)? CheckRun(AcquireLock acquire)
     {

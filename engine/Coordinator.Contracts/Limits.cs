@@ -31,11 +31,12 @@ public static class Limits
     public static readonly TimeSpan TtlMax = TimeSpan.FromDays(1);
 
     /// <summary>
-    /// The longest finite wait time. An unbounded wait is limited only by the lifetime of its session.
+    /// The longest finite time that an acquire request can wait. A request without a timeout can wait as long as its
+    /// session lives.
     /// </summary>
     public static readonly TimeSpan WaitMax = TimeSpan.FromDays(1);
 
-    /// <summary>The upper bound for a maximum hold time.</summary>
+    /// <summary>The largest value that a caller can specify as the maximum hold time of a lock.</summary>
     public static readonly TimeSpan HoldMax = TimeSpan.FromDays(1);
 
     /// <summary>
@@ -58,7 +59,9 @@ public static class Limits
     /// <summary>The maximum number of items on one page of a list.</summary>
     public const int PageItemsMax = 1000;
 
-    /// <summary>The total size of values, in bytes, after which a page of a list ends early.</summary>
+    /// <summary>
+    /// The size limit for one page of list results. A page ends early when its values reach this total size, in bytes.
+    /// </summary>
     public const int PageBytesMax = 1024 * 1024;
 
     public const int ProtocolVersion = 1;

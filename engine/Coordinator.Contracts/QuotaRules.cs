@@ -9,14 +9,14 @@ public static class QuotaRules
     public const int QuotasMax = 1000;
 
     /// <summary>
-    /// Returns whether a kind of quota can apply to a prefix. Sessions and watches have no names, so their quotas
-    /// cannot.
+    /// Returns whether a kind of quota can be set for a name prefix. Session and watch quotas cannot, because sessions
+    /// and watches have no names.
     /// </summary>
     public static bool CountsForPrefixes(QuotaKind kind) => kind is not (QuotaKind.Sessions or QuotaKind.Watches);
 
     /// <summary>
-    /// Returns whether the exceeded quota can become available without intervention, because other holders release
-    /// their grants or their sessions end.
+    /// Returns whether a request that exceeded a quota may succeed later without intervention. This is the case for
+    /// quotas on sessions, grants and waiters, because other callers eventually release them.
     /// </summary>
     public static bool IsWorthWaiting(ExceededQuota? quota) =>
         quota is { Limit: > 0, Kind: QuotaKind.Sessions or QuotaKind.Holdings or QuotaKind.Waiters };
@@ -84,7 +84,7 @@ public static class QuotaRules
             if (!kinds.Add(limit.Kind))
                 return AccessRules.Invalid($"A quota has more than one limit for {NounOf(limit.Kind)}.");
             if (quota.HasPrefix && !CountsForPrefixes(limit.Kind))
-                return AccessRules.Invalid($"A prefix cannot have a quota of {NounOf(limit.Kind)}, because they have no names.");
+                return AccessRules.Invalid($"A quota for a prefix cannot limit {NounOf(limit.Kind)}, because {NounOf(limit.Kind)} have no names.");
         }
         return null;
     }

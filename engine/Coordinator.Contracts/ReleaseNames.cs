@@ -3,25 +3,31 @@ using System.Globalization;
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Defines the keys under which settings rollouts are stored: a reserved root, followed by the name of the affected
-/// settings.
+/// Defines the configuration keys that store rollouts (staged releases of new settings). Such a key is a reserved
+/// prefix, called the rollout folder, followed by the key of the affected settings.
 /// </summary>
-/// <remarks>"~releases/app/…" always has the same permissions as "app/…" and is in the same group.</remarks>
+/// <remarks>
+/// For example, "~releases/app/…" always has the same permissions as "app/…" and is stored in the same Raft group.
+/// </remarks>
 public static class ReleaseNames
 {
     private const string Root = "~releases";
 
-    /// <summary>Returns the folder that contains all rollouts that can affect the keys under a prefix.</summary>
+    /// <summary>
+    /// Returns the reserved key prefix (the rollout folder) that stores all rollouts of the settings under
+    /// <paramref name="prefix"/>.
+    /// </summary>
     /// <param name="groups">The number of groups in the cluster, at least 1.</param>
     /// <returns>
-    /// The folder, or <see langword="null"/> if the prefix spans several groups and therefore cannot have a rollout.
+    /// The rollout folder, or <see langword="null"/> if <paramref name="prefix"/> spans several groups and therefore
+    /// cannot have a rollout.
     /// </returns>
     public static string? FolderOf(string prefix, int groups) =>
         GroupOfName.OfPrefix(prefix, groups) is { } group ? FolderOfGroup(group, groups) : null;
 
     /// <summary>
-    /// Returns the rollout folder of a group. Each group has its own root name, chosen so that the name maps to that
-    /// group.
+    /// Returns the reserved key prefix under which a group stores its rollouts. This is the first of "~releases/",
+    /// "~releases2/", "~releases3/" and so on that hashes to the group.
     /// </summary>
     public static string FolderOfGroup(int group, int groups)
     {
@@ -33,10 +39,16 @@ public static class ReleaseNames
         }
     }
 
-    /// <summary>Returns whether a key or prefix is inside a rollout folder.</summary>
+    /// <summary>
+    /// Returns whether a key or prefix starts with one of the prefixes that are reserved for rollouts, such as
+    /// "~releases/".
+    /// </summary>
     public static bool IsRelease(string key) => LengthOfFolder(key) > 0;
 
-    /// <summary>Returns the key without its rollout folder. Permissions are checked against this name.</summary>
+    /// <summary>
+    /// Returns the key without its reserved rollout prefix, such as "~releases/". Permissions are checked against the
+    /// returned key.
+    /// </summary>
     public static string SettingsOf(string key) => key[LengthOfFolder(key)..];
 
     private static int LengthOfFolder(string key)

@@ -7,8 +7,8 @@ using System.Text;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Identifies a process so that other processes can detect that it has exited. A mark consists of the scope of the
-/// process ID, the process ID and the start time.
+/// Creates a string, called a mark, that identifies a process so that other processes can detect that it has exited. A
+/// mark consists of a hash that identifies the machine or container, the process ID and the start time.
 /// </summary>
 /// <remarks>
 /// Invariant: only a process on the same machine and in the same container reports that the marked process has exited.
@@ -17,7 +17,9 @@ internal static class ProcessMark
 {
     private static readonly string Space = HashOf(OperatingSystem.IsLinux() ? LinuxProcess.Space : Machine());
 
-    /// <summary>The mark of this process, or an empty string if the process cannot be identified uniquely.</summary>
+    /// <summary>
+    /// The string that identifies this process, or an empty string if the process cannot be identified uniquely.
+    /// </summary>
     public static string Own { get; } = Of(Environment.ProcessId);
 
     public static string Of(int process) => Space.Length > 0 && StartOf(process) is { } start ? $"{Space}.{process}.{start}" : "";

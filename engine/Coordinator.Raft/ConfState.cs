@@ -11,17 +11,25 @@ public sealed record ConfState
     public IReadOnlyList<PeerId> Voters { get; init; } = [];
     public IReadOnlyList<PeerId> Learners { get; init; } = [];
 
-    /// <summary>The outgoing half of a joint configuration.</summary>
+    /// <summary>
+    /// The voters of the old configuration while a joint membership change is in progress. The list is empty otherwise.
+    /// </summary>
     public IReadOnlyList<PeerId> VotersOutgoing { get; init; } = [];
 
-    /// <summary>Voters of the outgoing half that become learners when the joint configuration is left.</summary>
+    /// <summary>
+    /// The voters of the old configuration that become learners when the joint membership change completes.
+    /// </summary>
     public IReadOnlyList<PeerId> LearnersNext { get; init; } = [];
 
-    /// <summary>Whether the leader automatically leaves the joint configuration after it is applied.</summary>
+    /// <summary>
+    /// Whether the leader automatically completes a joint membership change, by proposing the final configuration after
+    /// the joint configuration has been applied.
+    /// </summary>
     public bool AutoLeave { get; init; }
 
     /// <summary>
-    /// Returns whether a peer is a voter in either half or a learner. Staged learners are voters in the outgoing half.
+    /// Returns whether a peer is a learner, or a voter in the new or the old configuration. This includes the peers in
+    /// <see cref="LearnersNext"/>, which are voters in the old configuration.
     /// </summary>
     public bool Contains(PeerId id) =>
         Voters.Contains(id) || VotersOutgoing.Contains(id) || Learners.Contains(id);

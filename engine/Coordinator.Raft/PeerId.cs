@@ -22,8 +22,8 @@ public readonly record struct PeerId(long Value) : IComparable<PeerId>
     public bool IsNone => Value == 0;
 
     /// <summary>
-    /// Whether this ID is one of the two local recipients. A message with such an ID must never be accepted from the
-    /// network.
+    /// Whether this ID is <see cref="LocalAppendThread"/> or <see cref="LocalApplyThread"/>. A message with such an ID
+    /// must never be accepted from the network.
     /// </summary>
     public bool IsLocalThread => Value >= long.MaxValue - 1;
 

@@ -1,8 +1,8 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// The outcome of a proposal, which applies to all of its entries. For the values after <see cref="Forwarded"/>,
-/// nothing was appended or sent.
+/// The outcome of a proposal, which applies to all of its entries. Every value other than <see cref="Appended"/> and
+/// <see cref="Forwarded"/> means that nothing was appended or sent.
 /// </summary>
 public enum ProposalResult : byte
 {

@@ -5,7 +5,10 @@ namespace Coordinator.Raft;
 /// </summary>
 public sealed record RaftOptions
 {
-    /// <summary>The ID of this peer. It must not be <see cref="PeerId.None"/> or a local recipient.</summary>
+    /// <summary>
+    /// The ID of this peer. It must not be <see cref="PeerId.None"/>, <see cref="PeerId.LocalAppendThread"/> or
+    /// <see cref="PeerId.LocalApplyThread"/>.
+    /// </summary>
     public required PeerId Id { get; init; }
 
     /// <summary>The storage that contains the existing log and receives all later writes.</summary>
@@ -26,15 +29,15 @@ public sealed record RaftOptions
     public long Applied { get; init; }
 
     /// <summary>
-    /// Whether storage work is exchanged as messages and responses, so that a leader can replicate entries while it
-    /// writes them.
+    /// Whether storage writes are asynchronous. If enabled, Raft requests each write with a message and learns of its
+    /// completion from a response, so a leader can replicate entries while it writes them.
     /// </summary>
     public bool AsyncStorageWrites { get; init; }
 
     /// <summary>
-    /// Whether an entry that other peers have committed can be applied before the local write of that entry completes.
-    /// Membership changes still wait for the write. This option requires <see cref="AsyncStorageWrites"/>. etcd always
-    /// waits.
+    /// Whether a committed entry can be applied before this peer's own write of that entry completes. Membership
+    /// changes still wait for the write. This option requires <see cref="AsyncStorageWrites"/>. etcd has no such option
+    /// and always waits for the write.
     /// </summary>
     public bool ApplyBeforeOwnWrite { get; init; }
 

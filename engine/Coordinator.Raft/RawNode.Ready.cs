@@ -2,7 +2,10 @@ using Coordinator.Raft.Log;
 
 namespace Coordinator.Raft;
 
-/// <summary>Hands pending work to the caller and processes its completion.</summary>
+/// <summary>
+/// The part of the node that passes pending work (writes, messages and entries to apply) to the caller, and records
+/// when that work is complete.
+/// </summary>
 public sealed partial class RawNode
 {
     // The messages to process when the caller calls Advance. Used only with synchronous writes.
@@ -40,7 +43,8 @@ public sealed partial class RawNode
             Snapshot = snapshot,
             CommittedEntries = committed,
             Messages = TakeMessages(entries, committed, snapshot, hardStateChanged ? hardState : default),
-            // A change of only the commit index needs no sync, because the peer can learn that index again.
+            // If only the commit index changed, the write does not have to be flushed to disk, because the peer can
+            // learn that index again after a restart.
             MustSync = !entries.IsEmpty
                 || hardState.Term != _lastHardState.Term
                 || hardState.Vote != _lastHardState.Vote,
@@ -89,8 +93,8 @@ public sealed partial class RawNode
             return messages;
         }
 
-        // The caller sends messages after the write, so messages that depend on the write can be included. Messages to
-        // this peer wait for Advance.
+        // With synchronous writes, the caller sends messages only after the write is durable, so messages that depend
+        // on the write can be returned now. Messages from this peer to itself are processed in Advance.
         foreach (Message message in afterAppend)
         {
             (message.To == Id ? _onAdvance : messages).Add(message);
@@ -105,11 +109,15 @@ public sealed partial class RawNode
         return messages;
     }
 
-    /// <summary>Adds the response that reports all entries handed out so far as durable.</summary>
+    /// <summary>
+    /// Adds the storage response that notifies Raft, after the write, that all entries passed to storage so far are
+    /// durable.
+    /// </summary>
     /// <remarks>
     /// The response identifies the end of the whole log even if this write has no entries, because an earlier response
-    /// may have been dropped after a term change. It also carries the term. In a later term, other entries for the same
-    /// indexes may be in flight, and the in-memory entries must stay until those are written.
+    /// may have been dropped after a term change. The response also carries the current term, so that Raft can ignore
+    /// it in a later term. By then, different entries for the same indexes may be in flight to storage, and the
+    /// in-memory entries must be kept until that write completes.
     /// </remarks>
     private void AddWritten(List<Message> responses, Snapshot? snapshot)
     {
@@ -155,7 +163,8 @@ public sealed partial class RawNode
     };
 
     /// <summary>
-    /// Creates the response for applied entries. It has no term, because committed entries are valid in every term.
+    /// Creates the response that notifies Raft that committed entries were applied. The response has no term, because
+    /// committed entries are valid in every term.
     /// </summary>
     private Message Applied(EntrySlice committed) => new()
     {

@@ -43,14 +43,14 @@ public sealed partial class RawNode
     public bool IsLeader => _core.State == RaftState.Leader;
 
     /// <summary>
-    /// Returns the term of a stored or unstable entry, or <see langword="null"/> if the index is outside [FirstIndex -
-    /// 1, LastIndex].
+    /// Returns the term of an entry, whether or not the entry is stored yet. Returns <see langword="null"/> if the
+    /// index is outside [FirstIndex - 1, LastIndex].
     /// </summary>
     public Term? TermAt(long index) => _core.Log.TryGetTerm(index, out Term term) ? term : null;
 
     /// <summary>
-    /// Returns stored or unstable entries from <paramref name="lo"/> up to but excluding <paramref name="hi"/>. The
-    /// result can be shorter than the range, but contains at least one entry.
+    /// Returns the entries from <paramref name="lo"/> up to but excluding <paramref name="hi"/>, including entries that
+    /// are not stored yet. The result can be shorter than the range, but contains at least one entry.
     /// </summary>
     public EntrySlice Entries(long lo, long hi) => _core.Log.Slice(lo, hi, SliceBytes);
 
@@ -85,8 +85,8 @@ public sealed partial class RawNode
     public void Tick() => _core.Tick();
 
     /// <summary>
-    /// Restarts the election timeout and the quorum check. Call this first after a period without ticks on which all
-    /// peers had agreed.
+    /// Restarts the election timeout and the quorum check. When the group resumes after an agreed idle period without
+    /// ticks, call this method before any other.
     /// </summary>
     public void Wake() => _core.Wake();
 
@@ -186,11 +186,12 @@ public sealed partial class RawNode
     public void ForgetLeader() => _core.Step(new Message { Type = MessageType.ForgetLeader });
 
     /// <summary>
-    /// Reports that an entry is known to be committed. If this log contains the entry, it is committed locally together
-    /// with all earlier entries.
+    /// Reports that an entry is known to be committed. If this peer's log contains the entry, the commit index advances
+    /// to it.
     /// </summary>
     /// <remarks>
-    /// This helps a group whose last leader left without announcing the commit index. A leader ignores the call.
+    /// This lets a follower advance when the last leader has left the group without announcing its commit index. A
+    /// leader ignores the call.
     /// </remarks>
     public void LearnCommitted(long index, Term term) => _core.LearnCommitted(index, term);
 

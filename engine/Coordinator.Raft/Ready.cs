@@ -17,7 +17,8 @@ public sealed class Ready
     public IReadOnlyList<ReadState> ReadStates { get; init; } = [];
 
     /// <summary>
-    /// The entries to persist. First remove all stored entries at or after the index of the first one.
+    /// The entries to persist. Before storing them, remove all stored entries whose index is at or after the index of
+    /// the first new entry.
     /// </summary>
     public EntrySlice Entries { get; init; }
 

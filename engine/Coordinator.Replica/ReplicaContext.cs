@@ -8,7 +8,8 @@ namespace Coordinator.Replica;
 /// <summary>The state that all components of a replica share.</summary>
 /// <remarks>
 /// Each value has one writer. <see cref="ReplicaMachine"/> sets the time and the activation, <see cref="EntryApplier"/>
-/// sets the state, and <see cref="ReplicaService"/> sets the service state. All components add to the effects.
+/// sets the replicated state, and <see cref="ReplicaService"/> sets the service state. All components can add work for
+/// the host to <see cref="Effects"/>.
 /// </remarks>
 internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, CoordinationState state, long nowUs)
 {
@@ -20,10 +21,10 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
 
     public ReplicaEffects Effects { get; } = new();
 
-    /// <summary>The monotonic time at the start of the turn.</summary>
+    /// <summary>The monotonic time at the start of the current replica turn, in microseconds.</summary>
     public long NowUs { get; set; } = nowUs;
 
-    /// <summary>The silo's wall-clock time at the start of the turn.</summary>
+    /// <summary>The silo's wall-clock time at the start of the current replica turn, in Unix milliseconds.</summary>
     public long UnixMs { get; set; }
 
     public ServiceState Service { get; set; } = ServiceState.Running;
@@ -53,7 +54,10 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
         Revision = State.Revision,
     };
 
-    /// <summary>Returns the stored and unstable entries of the local log that the state has not applied.</summary>
+    /// <summary>
+    /// Returns the entries of the local log that the replicated state has not applied, including entries that are not
+    /// stored yet.
+    /// </summary>
     public IEnumerable<Entry> UnappliedEntries()
     {
         for (long index = State.AppliedIndex + 1; index <= Raft.LastIndex;)

@@ -6,33 +6,42 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The work that the host must perform after a turn. The items can be processed in any order, but before those of a
-/// later turn. The instance is reused, so the host must finish with it before the next turn begins.
+/// The work that the host must perform after one replica turn, such as sending messages and starting writes.
 /// </summary>
+/// <remarks>
+/// The host can do this work in any order, but before the work of a later turn. The instance is reused, so the host
+/// must finish with it before the next turn begins.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaEffects
 {
     /// <summary>The messages for other peers. Delivery is best effort.</summary>
     public List<Envelope> Send { get; } = [];
 
-    /// <summary>A write to start. Report its outcome through <see cref="ReplicaMachine.WriteEnded"/>.</summary>
+    /// <summary>
+    /// A storage write that the host must start. The host reports its outcome through
+    /// <see cref="ReplicaMachine.WriteEnded"/>.
+    /// </summary>
     public PeerWrite? Persist { get; internal set; }
 
     /// <summary>
-    /// The activation for which to read the epoch from the peer's row (rule 6), or <see langword="null"/> if no read is
-    /// needed. Report the result through <see cref="ReplicaMachine.EpochRead"/>.
+    /// A request to read the current epoch from the peer's database row (safety rule 6). The value is the epoch of the
+    /// requesting activation, or <see langword="null"/> if no read is needed. The host reports the result through
+    /// <see cref="ReplicaMachine.EpochRead"/>.
     /// </summary>
     public long? ReadEpoch { get; internal set; }
 
     /// <summary>
-    /// Snapshot chunks to write without the fence. Report completion through
+    /// Snapshot chunks that the host must write. This write does not check the epoch, because the chunks take effect
+    /// only when a later write points to them. The host reports completion through
     /// <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.
     /// </summary>
     public SnapshotBytes? WriteSnapshot { get; internal set; }
 
     /// <summary>
-    /// A request for a conditional reactivation (rule 4), to be retried while the database is unavailable. Report the
-    /// outcome through <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.
+    /// A request to activate the peer again, on the condition that no other activation has taken over its row (safety
+    /// rule 4). The host retries the request while the database is unavailable, and reports the outcome through
+    /// <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.
     /// </summary>
     public ReactivationRequest? Reactivate { get; internal set; }
 
@@ -42,7 +51,10 @@ public sealed class ReplicaEffects
     /// </summary>
     public StorageWitness? RecordWitness { get; internal set; }
 
-    /// <summary>The reason for an alarm, if this turn found that the replica's storage was rolled back.</summary>
+    /// <summary>
+    /// A description of the rollback of this replica's storage, if one was detected in this replica turn. The host
+    /// raises an alarm for it.
+    /// </summary>
     public string? WentBack { get; internal set; }
 
     /// <summary>The snapshot that is now current. The chunks of older snapshots can be deleted.</summary>
@@ -51,15 +63,16 @@ public sealed class ReplicaEffects
     public List<(CommandTicket Ticket, CommandAnswer Answer)> Completed { get; } = [];
 
     /// <summary>
-    /// The acquires that are now queued, each with the log index that identifies its wait. Their final results follow
-    /// later.
+    /// The acquire requests that have joined a wait queue, each with the log index that identifies its wait. Their
+    /// final results follow later.
     /// </summary>
     public List<(CommandTicket Ticket, long WaitIndex)> Queued { get; } = [];
 
     public List<(QueryTicket Ticket, QueryAnswer Answer)> Answered { get; } = [];
 
     /// <summary>
-    /// The completed watches, in submission order. Several watches can share a page, so pages must not be modified.
+    /// The completed watch requests with their batches of events, in submission order. Several watches can share a
+    /// batch, so the batches must not be modified.
     /// </summary>
     public List<(WatchTicket Ticket, WatchPage Page)> WatchesAnswered { get; } = [];
 
@@ -73,15 +86,17 @@ public sealed class ReplicaEffects
     public List<ReplicaWarning> Warnings { get; } = [];
 
     /// <summary>
-    /// An index that a caller has seen but the group does not have, or 0 if there is none. It raises an alarm (rule
-    /// 23).
+    /// A log index that a caller has seen but the group does not have, or 0 if there is none. This indicates a
+    /// rollback, for which the host raises an alarm (safety rule 23).
     /// </summary>
     public long WitnessedIndex { get; internal set; }
 
     /// <summary>Whether the leader or this replica's role changed.</summary>
     public bool LeadershipChanged { get; internal set; }
 
-    /// <summary>Whether this replica went out of service in this turn. Its status contains the reason.</summary>
+    /// <summary>
+    /// Whether this replica went out of service in this replica turn. The replica's status contains the reason.
+    /// </summary>
     public bool Halted { get; internal set; }
 
     /// <summary>Discards all effects that the database or another peer would observe.</summary>
@@ -114,8 +129,11 @@ public sealed class ReplicaEffects
     }
 }
 
-/// <summary>A request to reactivate a peer.</summary>
-/// <param name="Epoch">The epoch of the activation whose write has an unknown outcome.</param>
-/// <param name="AcknowledgedWriteSeq">The last acknowledged write. A row with a lower number was rolled back.</param>
+/// <summary>A request to reactivate a peer after a write with an unknown outcome.</summary>
+/// <param name="Epoch">The epoch of the activation that started that write.</param>
+/// <param name="AcknowledgedWriteSeq">
+/// The sequence number of the last write that the database acknowledged. If the peer's row has a lower number, the
+/// database was rolled back.
+/// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ReactivationRequest(long Epoch, long AcknowledgedWriteSeq);

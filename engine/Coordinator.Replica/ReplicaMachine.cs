@@ -7,13 +7,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// One replica of one group. It combines Raft, the coordination state and the pending requests, and orders writes and
-/// messages.
+/// One replica of one Raft group. It combines Raft, the coordination state and the pending requests, and orders writes
+/// and messages.
 /// </summary>
 /// <remarks>
-/// The replica is a pure state machine. A turn consists of <see cref="BeginTurn(long, long)"/>, any number of events
-/// and <see cref="EndTurn"/>, which returns <see cref="ReplicaEffects"/>. No message that depends on a term, vote or
-/// log entry is sent before that state is durable. No command completes before a quorum has stored it.
+/// The replica is a pure state machine that the host drives in steps called turns. A turn consists of
+/// <see cref="BeginTurn(long, long)"/>, any number of input events and <see cref="EndTurn"/>, which returns the work
+/// for the host as <see cref="ReplicaEffects"/>. No message that depends on a term, vote or log entry is sent before
+/// that state is durable. No command completes before a quorum has stored it.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaMachine
@@ -44,11 +45,11 @@ public sealed class ReplicaMachine
     private long _tickedUs;
 
     /// <summary>Creates a replica from a peer's stored state.</summary>
-    /// <param name="loaded">The state loaded after the activation committed (rule 2).</param>
+    /// <param name="loaded">The state that was loaded after the new epoch was committed (safety rule 2).</param>
     /// <param name="nowUs">The monotonic time in microseconds, with an arbitrary origin.</param>
     /// <param name="evidence">
-    /// The data to compare the storage with before the replica participates, or <see langword="null"/> to participate
-    /// immediately.
+    /// The data with which the replica checks its storage for a rollback before it takes part in Raft, or
+    /// <see langword="null"/> to skip that check.
     /// </param>
     /// <remarks>
     /// The replica stops immediately if the stored feature level is not supported, and is quarantined if the storage is
@@ -117,7 +118,10 @@ public sealed class ReplicaMachine
     /// <summary>The Raft node of the current activation, for invariant checks.</summary>
     public RawNode Raft => _replica.Raft;
 
-    /// <summary>Whether the replica needs no ticks and makes no storage requests until its next input.</summary>
+    /// <summary>
+    /// Whether the replica is quiesced (idle), which means that it needs no ticks and makes no storage requests until
+    /// its next input.
+    /// </summary>
     public bool IsQuiesced => _quiescence.IsQuiesced;
 
     /// <summary>Whether Raft has a snapshot that the state has not loaded yet. Used by invariant checks.</summary>
@@ -131,12 +135,14 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Begins a turn and keeps the last wall-clock time. A leader that never receives a wall-clock time records no
-    /// times of day and starts no scheduled jobs.
+    /// Begins a replica turn without updating the wall-clock time. If the host only ever calls this overload, the
+    /// leader records no wall-clock times in commands and starts no scheduled jobs.
     /// </summary>
     public void BeginTurn(long nowUs) => BeginTurn(nowUs, _replica.UnixMs);
 
-    /// <summary>Begins a turn.</summary>
+    /// <summary>
+    /// Begins a replica turn, which is one step of input processing that ends with <see cref="EndTurn"/>.
+    /// </summary>
     /// <param name="nowUs">The monotonic time, from the same clock as in the constructor.</param>
     /// <param name="unixMs">
     /// The silo's wall-clock time. A leader records it in commands and uses it to reject job runs that are not due.
@@ -148,7 +154,10 @@ public sealed class ReplicaMachine
         _replica.NowUs = Math.Max(_replica.NowUs, nowUs);
     }
 
-    /// <summary>Ends the turn. Proposes the collected requests, ticks Raft and returns the work for the host.</summary>
+    /// <summary>
+    /// Ends the current replica turn. Proposes the requests that were submitted during the turn, ticks Raft and returns
+    /// the work that the host must perform.
+    /// </summary>
     public ReplicaEffects EndTurn()
     {
         if (!IsQuiesced)
@@ -206,12 +215,14 @@ public sealed class ReplicaMachine
     };
 
     /// <summary>
-    /// Counts the jobs that have not succeeded in time. This scans all jobs and does not wake a quiesced group.
+    /// Counts the scheduled jobs that are overdue for a successful run. This method scans all jobs and does not wake an
+    /// idle group.
     /// </summary>
     public int CountLateJobs() => LateJobs.Count(State.Jobs, _replica.UnixMs);
 
     /// <summary>
-    /// Finds the long waits that an operator should examine. This scans all waits and does not wake a quiesced group.
+    /// Finds the acquire requests that have waited long enough to need an operator's attention. This method scans all
+    /// waiting requests and does not wake an idle group.
     /// </summary>
     public LongWaits FindLongWaits() => State.FindLongWaits(_time.NowUs);
 
@@ -225,7 +236,8 @@ public sealed class ReplicaMachine
     /// <summary>Reports that the transport could not reach a peer.</summary>
     public void ReportUnreachable(PeerId peer)
     {
-        // A quiesced replica has no messages in flight, and a follower's failure must not wake all groups at once.
+        // Ignore the report while the replica is quiesced (idle). It has no messages in flight, and the failure of one
+        // silo must not wake all idle groups at once.
         if (Service == ServiceState.Running && !IsQuiesced)
             Raft.ReportUnreachable(peer);
     }
@@ -249,14 +261,15 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Lets another replica start the first election for the given time. This replica still votes, but campaigns only
-    /// on request. The period ends early when the replica learns of a leader or a new term.
+    /// Suspends this replica's election timer for the given time, so that another replica can start the first election.
+    /// This replica still votes, but starts an election only if it is explicitly asked to. The suspension ends early
+    /// when the replica learns of a leader or a new term.
     /// </summary>
     public void LeaveElection(long forUs) => _elections.Leave(forUs);
 
     /// <summary>
     /// Reports that the connection to the leader's silo is lost. This replica can then grant its vote without waiting
-    /// for an election timeout (rule 26).
+    /// for an election timeout (safety rule 26).
     /// </summary>
     public void ForgetLeader(PeerId leader)
     {
@@ -287,7 +300,8 @@ public sealed class ReplicaMachine
         ArgumentNullException.ThrowIfNull(ticket);
         if (IsLeader && ticket.Command.AdvanceTime is not null && State.NextDueUs == long.MaxValue)
         {
-            // Nothing depends on log time, so no entry is needed (rule 12).
+            // Nothing can expire, so log time does not need to advance. Complete the command without a log entry
+            // (safety rule 12).
             _commands.Complete(ticket, new CommandResult());
             return;
         }
@@ -310,8 +324,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Requests a snapshot. It is taken within one turn after a read round, so it contains every write that was
-    /// acknowledged before the request.
+    /// Requests a snapshot of the replicated state, for example for a backup. The snapshot is taken after a ReadIndex
+    /// round, like a linearizable read, so it contains every write that was acknowledged before the request.
     /// </summary>
     public void Submit(SaveTicket ticket)
     {
@@ -328,14 +342,19 @@ public sealed class ReplicaMachine
         _watches.Submit(ticket);
     }
 
-    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
+    /// <summary>
+    /// Stops tracking a submitted command because its caller is no longer waiting for the result. The command itself is
+    /// not canceled.
+    /// </summary>
     public void Forget(CommandTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         _commands.Forget(ticket);
     }
 
-    /// <summary>Abandons a watch whose caller has stopped waiting. The ticket is never completed.</summary>
+    /// <summary>
+    /// Stops tracking a watch because its caller is no longer waiting. The ticket is never completed.
+    /// </summary>
     public void Forget(WatchTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
@@ -343,7 +362,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Reports the outcome of the in-flight write. Any outcome other than committed is treated as unknown (rule 4).
+    /// Reports the outcome of the in-flight storage write. Any outcome other than committed is treated as unknown and
+    /// suspends the replica until it is reactivated (safety rule 4).
     /// </summary>
     public void WriteEnded(long epoch, WriteOutcome outcome)
     {
@@ -380,7 +400,10 @@ public sealed class ReplicaMachine
             WentBack($"The database was rolled back: it stores activation {stored}, but another peer has seen activation {_epochs.ExpectedEpoch}.");
     }
 
-    /// <summary>Reports that the epoch could not be read. The read is retried if anything is waiting for it.</summary>
+    /// <summary>
+    /// Reports that the peer's epoch could not be read from the database. The read is retried if a request is waiting
+    /// for it.
+    /// </summary>
     public void EpochUnavailable(long asked)
     {
         if (asked == _replica.Stored.Epoch)
@@ -388,7 +411,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Reports whether a snapshot's chunks are durable. This overload serializes the snapshot again to get its size.
+    /// Reports whether a snapshot's chunks were written durably. This overload serializes the snapshot again to
+    /// determine its size.
     /// </summary>
     public void SnapshotWritten(long epoch, long id, bool durable) =>
         SnapshotWritten(epoch, id, durable && Service == ServiceState.Running ? _replica.Activation.Snapshots.CountBytesBeingWritten() : null);
@@ -409,7 +433,7 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Resumes after a reactivation (rule 4). The hard state and the log are reloaded from storage, and the applied
+    /// Resumes after a reactivation (safety rule 4). The hard state and the log are reloaded from storage, and the applied
     /// state is retained.
     /// </summary>
     public void Reactivated(LoadedPeer loaded)
@@ -428,7 +452,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Reports that the last <see cref="ReplicaEffects.RecordWitness"/> is persisted in the durability marker.
+    /// Reports that the host has written the durability marker that <see cref="ReplicaEffects.RecordWitness"/> last
+    /// requested. If the replica was waiting for that write at startup, it now starts to take part in Raft.
     /// </summary>
     public void WitnessRecorded(StorageMark mark)
     {
@@ -442,17 +467,19 @@ public sealed class ReplicaMachine
             Receive(envelope);
     }
 
-    /// <summary>Quarantines the replica because its storage was rolled back (rule 4).</summary>
+    /// <summary>Quarantines the replica because its storage was rolled back (safety rule 4).</summary>
     public void WentBack(string why) => _service.WentBack(why);
 
     /// <summary>
-    /// Takes this replica out of service. Pending requests complete with whatever is known about their outcome.
+    /// Takes this replica out of service. Pending requests are rejected, or complete with an unknown outcome if they
+    /// may still take effect.
     /// </summary>
     public void Halt(ServiceState state, string why) => _service.Halt(state, why);
 
     /// <summary>
-    /// Stops the replica after an exception aborted a turn, because of a broken invariant or an unparsable entry.
-    /// Decided requests are still completed once. The turn's messages and writes are discarded.
+    /// Stops the replica after an exception aborted a replica turn, for example because of a broken invariant or an
+    /// unparsable entry. Requests whose outcome was already decided are still completed, exactly once. The messages and
+    /// writes of the aborted turn are discarded.
     /// </summary>
     public ReplicaEffects Break(string why)
     {
@@ -479,10 +506,12 @@ public sealed class ReplicaMachine
         _peers.ForgetTimes();
     }
 
-    // A quiesced leader receives no messages, but wakes for the next request.
+    // A quiesced (idle) leader receives no responses from its followers. It still counts as serving, because it wakes
+    // for the next request.
     private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || IsAnswered);
 
-    // A stalled database confirms no epoch, so neither reads nor writes could complete.
+    // Both a quorum and the database must have responded recently. If the database is stalled, it cannot confirm this
+    // activation's epoch, so neither reads nor writes can complete.
     private bool IsAnswered => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
         && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs;
 
@@ -491,11 +520,12 @@ public sealed class ReplicaMachine
         long elapsed = _replica.NowUs - _tickedUs;
         if (elapsed < _replica.Options.TickUs)
             return;
-        // Tick only once after a pause. The queued messages have just been processed, so an election would be
-        // pointless.
+        // After a process pause, tick only once instead of catching up on all missed ticks. The messages that were
+        // queued during the pause have just been processed, so there is no reason to start an election.
         _tickedUs = elapsed > 2 * _replica.Options.TickUs ? _replica.NowUs : _tickedUs + _replica.Options.TickUs;
         _warnings.Tick(elapsed);
-        // Run this before the tick, which may reset the record of peers that responded since the last quorum check.
+        // Check for stalled storage before the Raft tick. Choosing a new leader requires knowing which peers responded
+        // recently, and the tick may reset that information.
         _transfer.WatchStorage(elapsed);
         _quiescence.Tick(IsIdle() && !_comparison.IsPending);
         _elections.Tick();
@@ -541,7 +571,8 @@ public sealed class ReplicaMachine
     /// <summary>Processes Raft's output until there is none left.</summary>
     private void DrainRaft()
     {
-        // During the storage comparison, Raft's only output is the entries that are stored as committed.
+        // While the replica checks its storage for a rollback, Raft's only output is the entries that are stored as
+        // committed.
         while (Service is ServiceState.Running or ServiceState.Comparing && Raft.HasReady)
         {
             Ready ready = Raft.Ready();

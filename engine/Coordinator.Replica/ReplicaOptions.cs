@@ -7,7 +7,10 @@ namespace Coordinator.Replica;
 /// </summary>
 public sealed record ReplicaOptions
 {
-    /// <summary>The duration of a Raft tick. The host must run a turn at least this often.</summary>
+    /// <summary>
+    /// The duration of a Raft tick. The host must run a replica turn (<c>BeginTurn</c> and <c>EndTurn</c>) at least
+    /// this often.
+    /// </summary>
     public long TickUs { get; init; } = 50_000;
 
     /// <summary>
@@ -31,13 +34,13 @@ public sealed record ReplicaOptions
 
     /// <summary>
     /// The maximum size of the entries that local storage has not confirmed. Above it, the leader's database is too
-    /// slow, so the leader rejects proposals and transfers leadership (rule 8).
+    /// slow, so the leader rejects proposals and transfers leadership (safety rule 8).
     /// </summary>
     public long UnwrittenBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum amount of log that the target of a leadership transfer can be missing. No proposals are accepted
-    /// while the target stores it.
+    /// The maximum size of the log entries that the target of a leadership transfer can still be missing. The limit
+    /// exists because the leader accepts no proposals while the target catches up.
     /// </summary>
     public long HandOverBytesMax { get; init; } = 16 * 1024 * 1024;
 
@@ -50,16 +53,25 @@ public sealed record ReplicaOptions
     /// <summary>The time after which a linearizable read without a quorum is rejected.</summary>
     public long QueryTimeoutUs { get; init; } = 10_000_000;
 
-    /// <summary>The time after which a watch without changes receives a progress notification.</summary>
+    /// <summary>
+    /// The time after which a watch that has seen no changes receives a progress notification, which reports the
+    /// current revision.
+    /// </summary>
     public long WatchProgressUs { get; init; } = 5_000_000;
 
     /// <summary>The maximum number of watches that wait at this replica. Further watches are rejected.</summary>
     public int WatchesMax { get; init; } = 100_000;
 
-    /// <summary>The minimum number of lease renewals in one turn for them to share an entry.</summary>
+    /// <summary>
+    /// The minimum number of lease renewals that must arrive together for the leader to combine them into one log
+    /// entry.
+    /// </summary>
     public int SharedRenewalsMin { get; init; } = 4;
 
-    /// <summary>The target size of a page of events. A page ends after the revision that exceeds this size.</summary>
+    /// <summary>
+    /// The target size of one batch of watch events, in bytes. A batch ends after the revision that makes it exceed
+    /// this size.
+    /// </summary>
     public int WatchPageBytes { get; init; } = 256 * 1024;
 
     /// <summary>
@@ -70,17 +82,21 @@ public sealed record ReplicaOptions
 
     /// <summary>
     /// How long the leader batches keep-alives into one entry. The value must be at most a tenth of the shortest TTL
-    /// (rule 12).
+    /// (safety rule 12).
     /// </summary>
     public long KeepAliveGatherUs { get; init; } = 50_000;
 
     /// <summary>
-    /// The largest snapshot that is written every <see cref="SnapshotEntries"/> entries. A snapshot that is n times as
-    /// large is written after n times as many entries, where n is at most <see cref="SnapshotStretchMax"/>.
+    /// The snapshot size that determines how often snapshots are written. A snapshot of up to this size is written
+    /// every <see cref="SnapshotEntries"/> entries. A snapshot that is n times as large is written after n times as
+    /// many entries, where n is at most <see cref="SnapshotStretchMax"/>.
     /// </summary>
     internal const long SmallSnapshotBytes = 8 * 1024 * 1024;
 
-    /// <summary>Limits the number of entries that a restart must replay, and the size of the in-memory log.</summary>
+    /// <summary>
+    /// The maximum factor by which a large state can lengthen the interval between snapshots. It limits the number of
+    /// entries that a restart must replay, and the size of the in-memory log.
+    /// </summary>
     internal const long SnapshotStretchMax = 4;
 
     /// <summary>The number of applied entries after which a new snapshot is due, unless the state is large.</summary>
@@ -90,11 +106,12 @@ public sealed record ReplicaOptions
     public long SnapshotBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum size of a group's configuration, above which the leader rejects puts that grow it.
+    /// The maximum total size of a group's configuration keys and values. Above this size, the leader rejects writes
+    /// that add data.
     /// </summary>
     /// <remarks>
-    /// A snapshot must fit in one buffer, and links between silos carry at most 1 GiB. The remainder is left for
-    /// in-flight commands, sessions and grants.
+    /// A snapshot must fit in one buffer, and links between silos carry at most 1 GiB. The difference between this
+    /// limit and 1 GiB is left for in-flight commands, sessions and grants.
     /// </remarks>
     public long ConfigurationBytesMax { get; init; } = ConfigurationLimit;
 
@@ -108,48 +125,60 @@ public sealed record ReplicaOptions
     /// </summary>
     public long StateBytesMax { get; init; } = 896L * 1024 * 1024;
 
-    /// <summary>The number of entries retained before the snapshot for slow followers (rule 8).</summary>
+    /// <summary>
+    /// The number of log entries before the latest snapshot that are retained, so that slow followers can catch up
+    /// without a snapshot (safety rule 8).
+    /// </summary>
     public long TailEntries { get; init; } = 10_000;
 
     /// <summary>
-    /// The maximum size of the retained entries. They are all held in memory and are read at every start.
+    /// The maximum total size of the log entries that are retained before the latest snapshot. These entries are all
+    /// held in memory and are read at every start.
     /// </summary>
     public long TailBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// Replaces <see cref="TailEntries"/> while a follower is receiving a snapshot or catching up after one.
+    /// The higher limit that applies instead of <see cref="TailEntries"/> while a follower is receiving a snapshot or
+    /// catching up after one.
     /// </summary>
     public long LongTailEntries { get; init; } = 1_000_000;
 
     /// <summary>
-    /// Replaces <see cref="TailBytes"/> while a follower is receiving a snapshot or catching up after one.
+    /// The higher limit that applies instead of <see cref="TailBytes"/> while a follower is receiving a snapshot or
+    /// catching up after one.
     /// </summary>
     public long LongTailBytes { get; init; } = 1024L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum number of compacted rows that one write deletes, so that a long deletion does not delay a write.
+    /// The maximum number of obsolete log rows that one storage write deletes during compaction, so that a large
+    /// deletion does not delay the write.
     /// </summary>
     public long CompactRowsPerWrite { get; init; } = 2_000;
 
-    /// <summary>The maximum size of the compacted rows that one write deletes. A larger row is deleted alone.</summary>
+    /// <summary>
+    /// The maximum total size of the obsolete log rows that one storage write deletes during compaction. A row that
+    /// exceeds this size is deleted on its own.
+    /// </summary>
     public long CompactBytesPerWrite { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>The delay after which the commit index is persisted if no other write has included it.</summary>
     public long LazyCommitUs { get; init; } = 1_000_000;
 
     /// <summary>
-    /// The number of election timeouts without a storage response after which a leader transfers leadership. After
-    /// twice that time, it stops sending heartbeats.
+    /// The number of election timeouts without a response from its database after which a leader transfers leadership.
+    /// After twice that time, the leader stops sending heartbeats.
     /// </summary>
     /// <remarks>
-    /// Use at least 2, because the leader reads its epoch every half timeout and serves reads until two timeouts have
-    /// passed. A value of 0 disables this, for groups whose peers share one database and gain nothing from a transfer.
+    /// Use at least 2. The leader reads its epoch from the database every half election timeout, and serves reads for
+    /// two election timeouts after that. A value of 0 disables the transfer, for groups whose peers share one database
+    /// and would gain nothing from it.
     /// </remarks>
     public int StorageBudgetElections { get; init; } = 2;
 
     /// <summary>
-    /// The maximum age of the write_seq in the durability marker. Only other peers can detect a shorter rollback on the
-    /// same database timeline.
+    /// The interval at which the durability marker is updated with the latest write sequence number. The marker cannot
+    /// detect a rollback that loses only the writes since its last update and stays on the same PostgreSQL timeline.
+    /// Only other peers can detect such a rollback.
     /// </summary>
     public long WitnessIntervalUs { get; init; } = 1_000_000;
 
@@ -159,13 +188,13 @@ public sealed record ReplicaOptions
     public long SnapshotTimeoutUs { get; init; } = 30_000_000;
 
     /// <summary>
-    /// The highest feature level that this version can apply (rule 25). A lower value is used only to emulate an older
+    /// The highest feature level that this version can apply (safety rule 25). A lower value is used only to emulate an older
     /// version.
     /// </summary>
     public int SupportedLevel { get; init; } = FeatureLevels.Known;
 
     /// <summary>
-    /// The number of applied entries after which the leader starts the next state comparison (rule 9).
+    /// The number of applied entries after which the leader starts the next state comparison (safety rule 9).
     /// </summary>
     public long CheckEntries { get; init; } = 10_000;
 
@@ -173,9 +202,9 @@ public sealed record ReplicaOptions
     public long CheckIntervalUs { get; init; } = 1_000_000;
 
     /// <summary>
-    /// The number of election timeouts without requests or pending work after which a group quiesces (rule 24). A value
-    /// of 0 disables quiescing. A host that does not report leader failures must use 0, because nothing would wake the
-    /// followers.
+    /// The number of election timeouts without requests or pending work after which a group stops its timers and
+    /// heartbeats, which is called quiescing (safety rule 24). A value of 0 disables quiescing. A host that does not
+    /// report leader failures must use 0, because nothing would wake the followers.
     /// </summary>
     public int QuiesceElections { get; init; }
 

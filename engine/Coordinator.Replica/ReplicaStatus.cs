@@ -10,7 +10,8 @@ public enum ServiceState
     Running,
 
     /// <summary>
-    /// The replica was just activated, and does not participate until it has verified its storage with the other peers.
+    /// The replica was just activated and is checking with the other peers that its storage was not rolled back. It
+    /// does not take part in Raft until the check is complete.
     /// </summary>
     Comparing,
 
@@ -25,24 +26,29 @@ public enum ServiceState
     /// </summary>
     Quarantined,
 
-    /// <summary>Another activation took over, or an invariant was violated.</summary>
+    /// <summary>
+    /// The replica has stopped permanently, for example because another activation took over or an invariant was
+    /// violated.
+    /// </summary>
     Stopped,
 }
 
-/// <summary>A replica's view of itself and its group at the end of a turn.</summary>
+/// <summary>A replica's view of itself and its group at the end of a replica turn.</summary>
 /// <param name="IsReady">
-/// Whether the replica can serve requests, because it is the leader, has a responsive quorum and has committed an entry
+/// Whether the replica can serve requests. It must be the leader, have a responsive quorum and have committed an entry
 /// in its term.
 /// </param>
-/// <param name="StoredCommitIndex">The commit index that would be known after a restart.</param>
+/// <param name="StoredCommitIndex">
+/// The commit index in storage, which the replica would start from after a restart.
+/// </param>
 /// <param name="Membership">The membership as of the applied index.</param>
 /// <param name="MembershipIndex">
 /// The index of the last applied membership change, or 0 if the membership came from a snapshot.
 /// </param>
-/// <param name="FeatureLevel">The group's feature level (rule 25).</param>
+/// <param name="FeatureLevel">The group's feature level (safety rule 25).</param>
 /// <param name="StateDisputed">
-/// Whether the replica is the leader, a majority has reported state hashes, and no single hash has a majority (rule 9).
-/// The correct state is then unknown.
+/// Whether this replica is the leader and the voters' state hashes disagree, with no hash having a majority (safety
+/// rule 9). The correct state is then unknown.
 /// </param>
 /// <param name="Detail">The reason why the replica is not running.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -90,7 +96,10 @@ public sealed record ReplicaStatus(
     /// <summary>The approximate size of the configuration in a snapshot, excluding its history.</summary>
     public long ConfigurationBytes { get; init; }
 
-    /// <summary>The number of watches at this replica that are waiting for a change or a read round.</summary>
+    /// <summary>
+    /// The number of watches at this replica that are waiting for a change, or for a quorum to confirm their starting
+    /// position.
+    /// </summary>
     public int Watches { get; init; }
 
     /// <summary>
@@ -104,7 +113,8 @@ public sealed record ReplicaStatus(
     public bool IsCatchingUp { get; init; }
 
     /// <summary>
-    /// Whether the group is quiesced as far as this replica knows. It stays inactive until the next input (rule 24).
+    /// Whether this replica has stopped its timers because the group is idle. It stays inactive until the next input
+    /// (safety rule 24).
     /// </summary>
     public bool IsQuiesced { get; init; }
 }

@@ -28,8 +28,8 @@ public abstract record ReplicaWarning
     public sealed record HeartbeatLate(long IntervalUs, long ElectionTimeoutUs) : ReplicaWarning;
 
     /// <summary>
-    /// A job was waiting for a time far ahead of this silo's clock. Either this clock or a previous leader's clock is
-    /// wrong.
+    /// A scheduled job was waiting for a due time far in the future according to this silo's clock. Either this silo's
+    /// clock or the clock of a previous leader is wrong.
     /// </summary>
     public sealed record JobAhead(string Job, long AheadMs) : ReplicaWarning;
 }

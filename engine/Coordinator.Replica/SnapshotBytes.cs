@@ -5,7 +5,9 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>A snapshot that the host must write to storage.</summary>
-/// <param name="Id">Identifies the chunks, together with the epoch.</param>
+/// <param name="Id">
+/// The ID of the snapshot. Together with the epoch, it identifies the snapshot's chunks in storage.
+/// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotBytes(long Epoch, long Id, SnapshotSource Source)
 {

@@ -6,8 +6,8 @@ using Microsoft.CodeAnalysis.Operations;
 namespace Coordinator.Client.Analyzers;
 
 /// <summary>
-/// Reports a handle that is discarded without being disposed, whose grant would stay held until garbage collection. A
-/// handle that is passed to other code is not reported, because that code might dispose it.
+/// Reports a handle that is discarded without being disposed, because its lock would stay held until the handle is
+/// garbage-collected. A handle that is passed to other code is not reported, because that code might dispose it.
 /// </summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
@@ -22,8 +22,8 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
 
     private static readonly DiagnosticDescriptor LeftToWait = new(
         "COORD002",
-        "Do not use WaitAsync to time out an acquire",
-        "{0} continues after WaitAsync times out, and no caller receives a later grant. Pass the timeout or the cancellation token to {0} instead.",
+        "Do not use WaitAsync to time out an acquire call",
+        "{0} keeps waiting after WaitAsync times out, so it can acquire a handle that is never disposed. Pass the timeout or the cancellation token to {0} instead.",
         "Reliability",
         DiagnosticSeverity.Warning,
         isEnabledByDefault: true);

@@ -22,11 +22,14 @@ public static class CoordinatorClientBuilderExtensions
     }
 }
 
-/// <summary>Ends the Coordinator sessions while the silos are still reachable.</summary>
+/// <summary>
+/// Closes the Coordinator sessions when the Orleans client stops, while the silos are still reachable.
+/// </summary>
 internal sealed class CoordinatorClientEnd(IServiceProvider services) : ILifecycleParticipant<IClusterClientLifecycle>
 {
-    // Application code can use either grain factory, and each has its own Coordinator client. They are resolved only at
-    // shutdown, because the Orleans client itself depends on its lifecycle participants.
+    // Application code can use either IClusterClient or IGrainFactory, and each has its own Coordinator client. Both
+    // are resolved only at shutdown to avoid a circular dependency, because the Orleans client depends on this
+    // lifecycle participant.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IClusterClient>(), services.GetRequiredService<IGrainFactory>()];
 

@@ -46,11 +46,12 @@ public static class CoordinatorGrainExtensions
     }
 
     /// <summary>
-    /// Waits up to a few seconds until the factory's connections have closed and their last calls have completed.
+    /// Waits up to a few seconds until the Coordinator connections of a grain factory have closed and their last grain
+    /// calls have completed.
     /// </summary>
     /// <param name="isAlone">
-    /// Whether this is the only silo. Otherwise a connection might belong to another silo and never close, so the wait
-    /// is shorter.
+    /// Whether this is the only silo. If it is not, a connection might belong to another silo and never close, so the
+    /// wait is shorter.
     /// </param>
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
         Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.Patience : OpenCalls.Patience / 10);
@@ -81,7 +82,8 @@ public static class CoordinatorGrainExtensions
 
     private static Task<WebSocket> OpenSocketAsync(IGrainFactory grains)
     {
-        // Count the connection before the check, so that a silo that starts stopping now waits for it.
+        // Create the socket, which counts it as open, before checking whether a silo is reachable. A silo that starts
+        // to stop at this moment then waits for the socket.
         GrainSocket socket = new(grains, Calls.GetOrCreateValue(grains));
         if (grains.ReachesOthers())
             return Task.FromResult<WebSocket>(socket);

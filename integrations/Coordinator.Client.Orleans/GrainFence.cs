@@ -24,8 +24,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     private bool _hasMigrated;
 
     /// <summary>
-    /// Subscribes to the grain's lifecycle. It is called from the grain's constructor, and the delegates are evaluated
-    /// only when activation starts.
+    /// Initializes the instance and subscribes it to the grain's lifecycle. It is called from the grain's constructor,
+    /// so the delegates are not evaluated until activation starts.
     /// </summary>
     public GrainFence(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> patience)
     {
@@ -56,7 +56,9 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }
 
-    /// <summary>Releases the lock, including after an activation that failed once it had acquired the lock.</summary>
+    /// <summary>
+    /// Releases the grain's lock. This method also runs if the activation failed after it had acquired the lock.
+    /// </summary>
     public async Task OnStop(CancellationToken cancellationToken = default)
     {
         await _lost.DisposeAsync().ConfigureAwait(true);
@@ -82,9 +84,10 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     public async Task WriteAsync<T>(FencedState<T> state, T value, Func<Task> write)
     {
         ThrowIfLost();
-        // The storage rejects a write if the state changed since it was read, so comparing with the token that was read
-        // is safe. A higher token can come from another group (under a former lock name) or another cluster, so in that
-        // case query the lock itself.
+        // Comparing with the token in the loaded state is safe, because the storage rejects a write if the state has
+        // changed since it was read. A higher stored token does not prove that a newer activation exists. It can come
+        // from another cluster, or from another Raft group if the lock was renamed. In that case, query the cluster to
+        // check whether the lock is still held.
         if (state.Token > Token)
             _isHeldInLog = Lock.IsHeldInLogAsync(CancellationToken.None);
         // Update the state before the first await, because interleaved calls of a reentrant grain continue from the

@@ -11,8 +11,8 @@ public sealed class CoordinatorConfigurationOptions
     private TimeSpan? _startTimeout;
 
     /// <summary>
-    /// Gets or sets the name of the configuration section, in the sources added earlier, that configures the connection
-    /// to Coordinator.
+    /// Gets or sets the name of the configuration section that configures the connection to Coordinator. The section is
+    /// read from the configuration sources that were added before this one.
     /// </summary>
     /// <remarks>
     /// The section can contain each option of <see cref="CoordinatorClientOptions"/> by name, such as
@@ -45,7 +45,7 @@ public sealed class CoordinatorConfigurationOptions
         set => _startTimeout = value;
     }
 
-    /// <summary>The startup timeout when a valid local copy exists.</summary>
+    /// <summary>The startup timeout that applies when <see cref="CopyFile"/> contains valid cached settings.</summary>
     internal TimeSpan StartTimeoutWithCopy => _startTimeout ?? TimeSpan.FromSeconds(3);
 
     /// <summary>

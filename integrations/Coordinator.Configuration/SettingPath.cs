@@ -15,7 +15,7 @@ internal static class SettingPath
     public static string ToPrefix(string prefix)
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        // No key begins with '/', so such a prefix would silently match nothing.
+        // Remove a leading '/'. No key begins with that character, so the prefix would otherwise match nothing.
         string text = prefix.Trim().TrimStart('/');
         if (text.Length > 0 && !text.EndsWith('/') && !text.EndsWith(':') && !text.EndsWith("__", StringComparison.Ordinal))
             text += "/";
@@ -53,7 +53,10 @@ internal static class SettingPath
             : key;
     }
 
-    /// <summary>Returns whether the name can be one segment of a key without changing its meaning.</summary>
+    /// <summary>
+    /// Returns whether the name can be used as one segment of a key, which requires that it is valid and contains
+    /// neither '/' nor "__".
+    /// </summary>
     public static bool IsPart(string name) =>
         !name.Contains('/') && !name.Contains("__", StringComparison.Ordinal) && ResourceName.Problem(name) is null;
 }

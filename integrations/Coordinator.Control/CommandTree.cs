@@ -15,7 +15,7 @@ internal static class CommandTree
     {
         using Signals signals = new();
         RootCommand root = Build(signals);
-        // Disable response files, so that a value can begin with @.
+        // Disable System.CommandLine's response files, so that an argument can begin with @.
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
         bool runs = parsed.CommandResult.Command.Name is LockAndElectCommands.Lock or LockAndElectCommands.Elect or JobRunCommand.Run;
         // A missing subcommand prints the full help. Other usage errors print one line.
@@ -72,7 +72,7 @@ internal static class CommandTree
     {
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
-        // A server responded, so the address is correct.
+        // A server responded, so do not suggest checking the cluster's address.
         CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e => (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
         CoordinatorTimeoutException e => (ExitCode.Unreachable, $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {ClientEnvironment.EndpointsVariable}."),

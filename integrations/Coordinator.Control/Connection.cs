@@ -16,7 +16,8 @@ internal static class Connection
         Recursive = true,
     };
 
-    // There is no option for the token itself, because process arguments are visible to other users of the machine.
+    // The token can be passed only in a file or an environment variable, because command-line arguments are visible to
+    // other users of the machine.
     private static readonly Option<string?> TokenFile = new("--token-file")
     {
         Description = $"A file that contains the access token, read for each connection. The default is the token in {ClientEnvironment.TokenVariable}.",
@@ -67,8 +68,8 @@ internal static class Connection
         options.CertificateAuthority = parsed.GetValue(Authority) ?? options.CertificateAuthority;
         if (parsed.GetValue(TokenFile) is { } file)
         {
-            // Read the file now to report an invalid token immediately. Read it again for each connection, because a
-            // long-running command can outlive a rotated token.
+            // Read the token file now to report an invalid token immediately. The file is read again for each
+            // connection, because the token may be rotated while a long-running command is active.
             if (AccessToken.Problem(File.ReadAllText(file)) is { } problem)
                 throw new ArgumentException($"{file}: {problem}");
             options.Token = null;

@@ -1,15 +1,16 @@
 namespace Coordinator.Control;
 
 /// <summary>
-/// The exit codes of coordctl. "lock" and "elect" pass on their child's exit code, so their own codes are in a separate
-/// range.
+/// The exit codes of coordctl. The "lock" and "elect" commands return the exit code of the process that they run, so
+/// they report their own failures with codes from 124 upward.
 /// </summary>
 internal static class ExitCode
 {
     public const int Done = 0;
 
     /// <summary>
-    /// A negative result: the key does not exist, the name is not held, or the service rejected the request.
+    /// The result was negative. For example, the key does not exist, the lock is not held, or the service rejected the
+    /// request.
     /// </summary>
     public const int No = 1;
 
@@ -21,17 +22,18 @@ internal static class ExitCode
     /// <summary>The operation may or may not have been applied.</summary>
     public const int Unknown = 4;
 
-    /// <summary>The output lacks something that was requested.</summary>
+    /// <summary>The command finished, but its output is missing some of the requested data.</summary>
     public const int Incomplete = 5;
 
-    // These codes match timeout(1) and env(1).
+    // The following codes match those of the Unix commands timeout and env.
     public const int NotAcquired = 124;
     public const int NotRun = 125;
     public const int NotFound = 127;
     public const int Killed = 128 + 9;
 
     /// <summary>
-    /// The output's reader has closed the pipe. This matches the exit code of a process killed by SIGPIPE.
+    /// The process that reads the output has closed the pipe. The code matches that of a process that was killed by
+    /// SIGPIPE.
     /// </summary>
     public const int BrokenPipe = 128 + 13;
 }

@@ -15,7 +15,9 @@ internal static class Output
     private const int WidthOfFiles = 10_000;
     private const int PipeError = 32;
 
-    /// <summary>Names are not truncated below this length, because they would be unrecognizable.</summary>
+    /// <summary>
+    /// The minimum width to which a table column is truncated. Shorter names would be unrecognizable.
+    /// </summary>
     private const int CutMin = 8;
 
     private static readonly Option<bool> Json = new("--json") { Description = "Prints the output as JSON.", Recursive = true };
@@ -38,8 +40,8 @@ internal static class Output
         if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
             return;
         FileStream output = new(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0);
-        // Keep the console writer for files. Only that writer advances the file offset, which may be shared with other
-        // processes.
+        // Keep the default console writer if the output is a file. Only that writer advances the file offset, which may
+        // be shared with other processes.
         if (!output.CanSeek)
             Console.SetOut(new StreamWriter(output) { AutoFlush = true });
     }
@@ -71,7 +73,8 @@ internal static class Output
         IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings
         {
             Out = new AnsiConsoleOutput(Console.Out),
-            // The default enrichers treat a CI build as a color terminal, even if the output is redirected.
+            // Disable Spectre.Console's default enrichers, because they treat a CI build as a color terminal even if
+            // the output is redirected.
             Enrichment = new ProfileEnrichment { UseDefaultEnrichers = false },
         });
         if (Console.IsOutputRedirected)

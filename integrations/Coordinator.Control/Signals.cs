@@ -4,7 +4,8 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Handles stop signals. A signal cancels the current wait, or is forwarded to the running child command.
+/// Handles stop signals such as SIGINT and SIGTERM. If coordctl is running a child process, the signal is forwarded to
+/// it. Otherwise, the signal cancels the current operation.
 /// </summary>
 internal sealed class Signals : IDisposable
 {
@@ -15,7 +16,9 @@ internal sealed class Signals : IDisposable
     private const int Quit = 3;
     private const int Terminate = 15;
 
-    /// <summary>A command that exits within this time after a signal may have exited because of it.</summary>
+    /// <summary>
+    /// If the child process exits within this time after a signal, the signal is assumed to be the cause.
+    /// </summary>
     private static readonly TimeSpan EndsWithin = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -31,7 +34,7 @@ internal sealed class Signals : IDisposable
 
     public Signals() => _registrations = [.. Numbers.Select(known => PosixSignalRegistration.Create(known.Signal, context => Handle(context, known.Number)))];
 
-    /// <summary>Canceled by the first signal that arrives while no child command is running.</summary>
+    /// <summary>A token that is canceled by the first signal that arrives while no child process is running.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
     /// <summary>The number of signals received, including calls to <see cref="Stop"/>.</summary>
@@ -40,12 +43,15 @@ internal sealed class Signals : IDisposable
     /// <summary>Whether a signal was received from outside this process.</summary>
     public bool HasCome => _last != 0;
 
-    /// <summary>Whether the last signal is a keyboard signal, as opposed to one from a system shutdown.</summary>
+    /// <summary>
+    /// Whether the last signal was SIGINT or SIGQUIT, which come from the keyboard. Other signals can come from a
+    /// system shutdown.
+    /// </summary>
     public bool IsTyped => _last is Interrupt or Quit;
 
     /// <summary>
-    /// Forwards later signals to the process and its descendants, even after the process has exited. An earlier signal
-    /// is forwarded too.
+    /// Starts forwarding signals to the process and its descendants. The descendants receive signals even after the
+    /// process has exited. If a signal arrived before this call, SIGTERM is sent immediately.
     /// </summary>
     public void PassTo(int process, ProcessFamily family)
     {
@@ -60,15 +66,16 @@ internal sealed class Signals : IDisposable
     }
 
     /// <summary>
-    /// Returns the signaled descendants that are still running. Call this after the command has exited.
+    /// Returns the descendants of the child process that were sent a signal and are still running. Call this method
+    /// after the child process has exited.
     /// </summary>
     public IReadOnlyList<StartedProcess> FindLeft()
     {
         lock (_lock)
         {
             _hasEnded = true;
-            // If there was no signal, or the command survived it, the processes that it left running are meant to
-            // continue.
+            // If there was no signal, or the child process outlived the signal, any processes that it left running are
+            // meant to continue and are not waited for.
             if (Received == 0 || _family is null)
                 return [];
             if (_family.Living(_told).Count > 0 || Stopwatch.GetElapsedTime(Volatile.Read(ref _lastAt)) < EndsWithin)
@@ -114,17 +121,19 @@ internal sealed class Signals : IDisposable
         }
     }
 
-    // A signaled shell exits and leaves its children running, so signal all descendants and wait for them.
+    // Send the signal to all descendants, not only to the child process. A shell that receives a signal exits and
+    // leaves its children running.
     private void Pass(ProcessFamily family, int number, bool isTyped)
     {
         _told.UnionWith(family.StartedBy(_process, _told));
         List<int> all = [.. family.Living(_told).Select(one => one.Id)];
         if (!_hasEnded)
             all.Insert(0, _process);
-        // A shell's background jobs ignore keyboard signals, so use SIGTERM once the command has exited.
+        // Send SIGTERM instead of a keyboard signal once the child process has exited, because the remaining processes
+        // may be background jobs of a shell, which ignore keyboard signals.
         if (isTyped && _hasEnded)
             number = Terminate;
-        // The terminal has already sent the signal to its foreground process group.
+        // Skip the processes in coordctl's own process group, because the terminal has already sent them the signal.
         else if (isTyped)
             all.RemoveAll(family.IsInOwnGroup);
         foreach (int id in all)

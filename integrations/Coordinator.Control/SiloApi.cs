@@ -11,8 +11,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>
-/// A client for the HTTP interface, for operations that the .NET client lacks. It tries each server in turn. A request
-/// that may have been applied is resent only if it is idempotent.
+/// A client for the server's HTTP interface, for operations that the .NET client does not provide. It tries the
+/// configured servers one after another. A request that may have been applied is resent only if it is idempotent.
 /// </summary>
 internal sealed class SiloApi : IDisposable
 {
@@ -33,10 +33,10 @@ internal sealed class SiloApi : IDisposable
 
     /// <summary>Reads all pages of a listing.</summary>
     /// <param name="path">The path, including a query string.</param>
-    /// <param name="next">Returns the cursor for the page after an item.</param>
+    /// <param name="next">Given the last item of a page, returns the cursor for the next page.</param>
     /// <param name="after">The initial cursor, or null to start at the beginning.</param>
     /// <param name="cursor">
-    /// The name of the cursor parameter, which differs for listings that go backward in time.
+    /// The name of the cursor's query parameter. Listings that go backward in time use "before".
     /// </param>
     public async Task<List<JsonNode>> ListAsync(
         string path, string items, Func<JsonNode, string> next, string? after, CancellationToken cancelled, string cursor = "after")
@@ -65,7 +65,8 @@ internal sealed class SiloApi : IDisposable
         using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
         patience.CancelAfter(_options.RequestTimeout);
         string reason = "the request timed out";
-        // Prefer a server's error response to another server's connection failure, because it is more informative.
+        // Remember the last error response. If all servers fail, it is reported instead of a connection failure,
+        // because it is more informative.
         CoordinatorException? refused = null;
         bool mayBeDone = false;
         while (Stopwatch.GetElapsedTime(begun) < _options.RequestTimeout)
@@ -73,7 +74,8 @@ internal sealed class SiloApi : IDisposable
             foreach (string endpoint in _options.Endpoints)
             {
                 using HttpRequestMessage request = new(method, endpoint.TrimEnd('/') + path);
-                // A request without a body gets an empty one, so that it also records whether it was sent.
+                // Give every request except GET a SentContent body, even an empty one, because that object records
+                // whether the request was sent.
                 SentContent? change = method == HttpMethod.Get ? null : new SentContent(body?.ToJsonString() ?? "");
                 request.Content = change;
                 // Limit each attempt, so that an unresponsive server does not use up the time for the other servers.
@@ -123,15 +125,15 @@ internal sealed class SiloApi : IDisposable
         JsonNode? json = problem.StartsWith('{') ? JsonNode.Parse(problem) : null;
         return Enum.TryParse(json?["code"]?.GetValue<string>(), out ErrorCode code)
             ? Refusal.Of(code, json?["detail"]?.GetValue<string>() ?? "")
-            // The response is from a proxy that forwarded the request, or from a server that is starting.
+            // The response has no known error code, so it comes from a proxy or from a server that is still starting.
             : new CoordinatorException(
                 status == HttpStatusCode.GatewayTimeout ? ErrorCode.OutcomeUnknown : ErrorCode.Internal,
                 json?["detail"]?.GetValue<string>() ?? $"The server responded with {(int)status} {status}.");
     }
 
     /// <summary>
-    /// JSON content that records whether a server may have received it. The content is written as soon as a connection
-    /// exists.
+    /// JSON request content that records whether a server may have received it. HttpClient serializes the content only
+    /// after it has a connection, so content that was never serialized was not sent.
     /// </summary>
     private sealed class SentContent : ByteArrayContent
     {

@@ -69,7 +69,8 @@ internal static partial class TimeText
             return now.Date + clock <= now ? now.Date + clock : now.Date.AddDays(-1) + clock;
         if (day is not null)
             return words.Length == 0 ? day : ClockOf(words) is { } then ? day + then : null;
-        // The date ends at a space or at the end of the text.
+        // Try each prefix of the text that ends at a word boundary as the date, longest first. The rest is the time of
+        // day.
         for (int end = words.Length; end > 0; end = words.LastIndexOf(' ', end - 1))
         {
             if (!DateTime.TryParseExact(words[..end], Dates, CultureInfo.InvariantCulture, Loosely, out DateTime date))
@@ -112,7 +113,7 @@ internal static partial class TimeText
     [GeneratedRegex(@"^(.+?)\s+ago$", RegexOptions.IgnoreCase)]
     private static partial Regex Ago();
 
-    // Match an offset only after a time of day, so that the end of 2026-12-20 is not mistaken for one.
+    // Match a UTC offset only after a time of day, so that the "-20" in 2026-12-20 is not mistaken for an offset.
     [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$", RegexOptions.IgnoreCase)]
     private static partial Regex Offset();
 }

@@ -2,9 +2,14 @@ using Coordinator.Client;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>Implements DistributedLock's four acquire methods with the client's two.</summary>
-/// <param name="acquire">Acquires the grant, and throws a <see cref="TimeoutException"/> if the wait times out.</param>
-/// <param name="tryAcquire">Acquires the grant, and returns <see langword="null"/> if the wait times out.</param>
+/// <summary>
+/// Implements DistributedLock's synchronous and asynchronous <c>Acquire</c> and <c>TryAcquire</c> methods on top of the
+/// client's two asynchronous methods.
+/// </summary>
+/// <param name="acquire">
+/// Acquires the resource, and throws a <see cref="TimeoutException"/> if the wait times out.
+/// </param>
+/// <param name="tryAcquire">Acquires the resource, and returns <see langword="null"/> if the wait times out.</param>
 internal sealed class AcquireForms<THolding, THandle>(
     Func<AcquireOptions, CancellationToken, Task<THolding>> acquire,
     Func<AcquireOptions, CancellationToken, Task<THolding?>> tryAcquire,

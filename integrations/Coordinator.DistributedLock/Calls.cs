@@ -9,8 +9,8 @@ namespace Coordinator.DistributedLock;
 internal static class Calls
 {
     /// <summary>
-    /// Blocks on the client's task directly, which needs no other thread. A wrapping async method would continue on the
-    /// thread pool, which blocked callers can starve.
+    /// Blocks until a client call completes, and translates its exception. It blocks on the client's task directly,
+    /// because an async wrapper method would continue on the thread pool, which blocked callers can starve.
     /// </summary>
     public static T Result<T>(Task<T> call)
     {
@@ -56,7 +56,8 @@ internal static class Calls
     private static Exception? Translate(Exception e) => e switch
     {
         CoordinatorException { Code: ErrorCodes.DeadlockDetected } => new DeadlockException(e.Message, e),
-        // In DistributedLock, a TimeoutException means that another client holds the lock.
+        // Do not throw a TimeoutException for an unreachable cluster, because DistributedLock callers take it to mean
+        // that another client holds the lock.
         CoordinatorTimeoutException => new CoordinatorException(ErrorCodes.DeadlineExceeded, e.Message, e),
         _ => null,
     };

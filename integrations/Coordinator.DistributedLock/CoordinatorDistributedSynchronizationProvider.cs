@@ -6,8 +6,8 @@ namespace Coordinator.DistributedLock;
 /// <summary>Implements the DistributedLock provider interfaces on a Coordinator cluster.</summary>
 /// <remarks>
 /// Any string can be used as a name. A name that is not valid in Coordinator is replaced by its hash, which the lock's
-/// <c>Name</c> property shows. Locks and reader-writer locks share their names, and semaphores have separate names. The
-/// provider is thread-safe, so create one per process.
+/// <c>Name</c> property shows. An exclusive lock and a reader-writer lock with the same name are the same lock, but a
+/// semaphore with that name is independent. The provider is thread-safe, so create one per process.
 /// </remarks>
 /// <example>
 /// <code>
@@ -80,10 +80,12 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     }
 
     /// <summary>
-    /// Creates a provider that holds each lock in both this provider and a previous one, for use during a migration.
+    /// Creates a provider that acquires each lock in both Coordinator and a previous lock provider, for use during a
+    /// migration.
     /// </summary>
     /// <remarks>
-    /// Its locks exclude processes that use only the previous provider and processes that use only Coordinator.
+    /// While such a lock is held, it cannot be acquired by a process that uses only the previous provider, nor by a
+    /// process that uses only Coordinator.
     /// </remarks>
     /// <param name="before">The previous provider. The caller remains responsible for disposing it.</param>
     /// <returns>The combined provider.</returns>
@@ -95,9 +97,9 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
 
     /// <summary>Acquires several locks atomically, waiting until all of them are available.</summary>
     /// <remarks>
-    /// Callers that list the same locks in different orders cannot deadlock. They can with the
-    /// <see cref="IDistributedLockProvider"/> extension method of the same name, which acquires the locks one at a
-    /// time.
+    /// Callers that list the same locks in different orders cannot deadlock. In contrast, the
+    /// <see cref="IDistributedLockProvider"/> extension method of the same name acquires the locks one at a time and
+    /// can deadlock.
     /// </remarks>
     /// <param name="names">
     /// The names of up to 32 locks. In a cluster with several groups, they must share a namespace.

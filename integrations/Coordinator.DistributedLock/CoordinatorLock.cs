@@ -3,7 +3,10 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>An exclusive lock on one name, or on several names that are acquired together.</summary>
+/// <summary>
+/// An <see cref="IDistributedLock"/> that represents one exclusive Coordinator lock, or several that are acquired
+/// together.
+/// </summary>
 internal sealed class CoordinatorLock(CoordinatorClient client, string[] names) : IDistributedLock
 {
     private readonly AcquireForms<LockHandle, IDistributedSynchronizationHandle> _forms = new(

@@ -9,8 +9,9 @@ internal interface IOwner
 }
 
 /// <summary>
-/// Owns the Coordinator handle behind a DistributedLock handle until it is disposed. As DistributedLock guarantees, the
-/// client releases an abandoned handle, but only when no code references the Coordinator handle either.
+/// Owns the Coordinator handle behind a DistributedLock handle until it is disposed. DistributedLock guarantees that an
+/// abandoned handle is released when it is garbage-collected. Here, that happens only after the application has also
+/// dropped all references to the Coordinator handle.
 /// </summary>
 internal sealed class OwnedHolding<THolding>(THolding holding) : IAsyncDisposable, IDisposable
     where THolding : HoldingHandle

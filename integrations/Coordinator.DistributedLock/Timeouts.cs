@@ -1,8 +1,8 @@
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// Converts DistributedLock timeouts to waits. A <see langword="null"/> timeout means no limit, and an invalid timeout
-/// is rejected synchronously.
+/// Converts DistributedLock timeouts to the client's wait times. A <see langword="null"/> timeout means no limit, and
+/// an invalid timeout is rejected synchronously.
 /// </summary>
 internal static class Timeouts
 {

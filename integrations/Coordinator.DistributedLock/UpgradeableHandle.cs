@@ -3,7 +3,9 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>An upgradeable read lock, which can have been upgraded to a write lock.</summary>
+/// <summary>
+/// The handle of an upgradeable read lock. It remains the handle of the lock after an upgrade to a write lock.
+/// </summary>
 internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistributedLockUpgradeableHandle, IOwner
 {
     private readonly OwnedHolding<ReaderWriterLockHandle> _owned = new(holding);
@@ -12,7 +14,9 @@ internal sealed class UpgradeableHandle(ReaderWriterLockHandle holding) : IDistr
 
     public CancellationToken HandleLostToken => _owned.Holding.LostToken;
 
-    /// <summary>The lock while it is still a read lock.</summary>
+    /// <summary>
+    /// The underlying Coordinator handle, for operations that require the lock to still be a read lock.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The lock has already been upgraded.</exception>
     private ReaderWriterLockHandle ReadLock => _owned.Holding is { IsShared: true } read
         ? read

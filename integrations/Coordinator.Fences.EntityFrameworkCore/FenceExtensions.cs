@@ -7,12 +7,15 @@ using Npgsql;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
 
-/// <summary>Provides extension methods that fence the changes that Entity Framework Core saves under a lock.</summary>
+/// <summary>
+/// Provides extension methods that protect Entity Framework Core writes with a lock's fencing token, so that a former
+/// lock holder cannot save changes.
+/// </summary>
 public static class FenceExtensions
 {
     /// <summary>
-    /// Configures a context to assert the locks of all active <see cref="FenceScope"/> instances in each
-    /// <c>SaveChanges</c> call.
+    /// Configures a context so that each <c>SaveChanges</c> call verifies the fencing tokens of all active
+    /// <see cref="FenceScope"/> instances in the database.
     /// </summary>
     /// <remarks>Install the fences in the database with <see cref="InstallFencesAsync"/>.</remarks>
     /// <param name="options">The options builder of the context.</param>
@@ -24,8 +27,8 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// Configures a context to assert the locks of all active <see cref="FenceScope"/> instances in each
-    /// <c>SaveChanges</c> call.
+    /// Configures a context so that each <c>SaveChanges</c> call verifies the fencing tokens of all active
+    /// <see cref="FenceScope"/> instances in the database.
     /// </summary>
     /// <remarks>Install the fences in the database with <see cref="InstallFencesAsync"/>.</remarks>
     /// <typeparam name="TContext">The type of the context.</typeparam>

@@ -11,20 +11,21 @@ using Npgsql;
 namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
-/// Asserts a scope's locks at the start of the transaction that saves the changes. Invariant: no change is sent in a
-/// transaction that has not asserted the locks.
+/// Verifies (asserts) the fencing tokens of the active <see cref="FenceScope"/> instances at the start of the
+/// transaction in which <c>SaveChanges</c> writes. Invariant: no change is sent in a transaction that has not asserted
+/// the tokens.
 /// </summary>
 /// <remarks>
-/// If there is no transaction, the interceptor makes Entity Framework Core begin one and asserts the locks as soon as
+/// If there is no transaction, the interceptor makes Entity Framework Core begin one and asserts the tokens as soon as
 /// it has started. An execution strategy therefore retries the assertion together with the changes. Retrying strategies
-/// would reject a transaction that the interceptor began itself. Each save command is checked again, because scopes
-/// might have begun or ended by then.
+/// would reject a transaction that the interceptor began itself. The scopes are checked again before each command,
+/// because a scope might have begun or ended by then.
 /// </remarks>
 internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionInterceptor, IDbCommandInterceptor
 {
     public static readonly FenceInterceptor Instance = new();
 
-    // The innermost save in progress for each context.
+    // The innermost SaveChanges call that is in progress for each context.
     private readonly ConditionalWeakTable<DbContext, FencedSave> _saves = [];
 
     public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result)
@@ -161,8 +162,8 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         return Task.CompletedTask;
     }
 
-    /// <summary>Records the start of a save.</summary>
-    /// <returns>The save, or <see langword="null"/> if there are no locks to assert.</returns>
+    /// <summary>Records the start of a <c>SaveChanges</c> call.</summary>
+    /// <returns>The state of the call, or <see langword="null"/> if there are no fencing tokens to verify.</returns>
     private FencedSave? Begin(DbContext context)
     {
         HoldingHandle[] handles = FenceScope.HandlesFor(context);
@@ -175,17 +176,18 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
         context.SaveChangesFailed += EndConflict;
         if (handles.Length == 0)
             return null;
-        // Otherwise Entity Framework Core would run a single statement without a transaction.
+        // Force a transaction. Entity Framework Core would otherwise save a single statement without one, and the
+        // fencing token must be verified in the same transaction.
         context.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
         return save;
     }
 
     /// <summary>
-    /// Attaches a new transaction to a save. The transaction can be unrelated if the save was rejected before it began
-    /// one, so locks that have been released since are skipped. If the transaction does belong to the save, its first
-    /// command is rejected.
+    /// Associates a newly started transaction with a <c>SaveChanges</c> call. If another interceptor aborted that call,
+    /// the transaction might be unrelated to it, so locks that have been released since are skipped. If the transaction
+    /// does belong to the call, a released lock still causes its first command to be rejected.
     /// </summary>
-    /// <returns>The locks to assert in the transaction.</returns>
+    /// <returns>The locks whose fencing tokens must be verified in the transaction.</returns>
     private static HoldingHandle[] Begin(DbContext context, FencedSave save, DbTransaction transaction)
     {
         save.Begin(transaction);
@@ -197,7 +199,8 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     }
 
     /// <summary>
-    /// Ends a save after a concurrency conflict, which Entity Framework Core does not report to interceptors.
+    /// Ends the tracking of a <c>SaveChanges</c> call that failed with a concurrency conflict, because Entity Framework
+    /// Core does not report that failure to interceptors.
     /// </summary>
     private void EndConflict(object? context, SaveChangesFailedEventArgs failure)
     {

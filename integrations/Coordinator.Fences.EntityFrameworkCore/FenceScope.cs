@@ -4,7 +4,10 @@ using Microsoft.EntityFrameworkCore;
 
 namespace Coordinator.Fences.EntityFrameworkCore;
 
-/// <summary>Represents a region of code, or the use of one context, whose saved changes are fenced by a lock.</summary>
+/// <summary>
+/// Represents a scope in which <c>SaveChanges</c> succeeds only while a lock is held. The scope covers either a region
+/// of code or one context.
+/// </summary>
 /// <remarks>
 /// Scopes can be nested. Work that starts inside a scope stays fenced after the scope ends, so that it cannot write
 /// after the lock has been released.

@@ -4,17 +4,17 @@ using Microsoft.EntityFrameworkCore;
 namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
-/// A SaveChanges call that is presumed to be in progress. Entity Framework Core does not report a save that another
-/// interceptor has rejected.
+/// The state of a <c>SaveChanges</c> call that is presumed to be in progress. The call might already have ended,
+/// because Entity Framework Core does not report when another interceptor aborts it.
 /// </summary>
 /// <param name="handles">
-/// The handles of the scopes in which the save began. The scopes can end before the save does if a method returns the
+/// The handles of the scopes in which the call began. The scopes can end before the call does if a method returns the
 /// task without awaiting it.
 /// </param>
 /// <param name="use">Identifies one use of the context, because a pool reuses context instances.</param>
 /// <param name="behaviorBefore">The context's transaction behavior before the fence changed it.</param>
 /// <param name="around">
-/// The outer save whose interceptor started this one, or <see langword="null"/> if there is none.
+/// The outer <c>SaveChanges</c> call whose interceptor started this one, or <see langword="null"/> if there is none.
 /// </param>
 internal sealed class FencedSave(
     HoldingHandle[] handles, DbContextId use, AutoTransactionBehavior behaviorBefore, FencedSave? around)
@@ -32,7 +32,9 @@ internal sealed class FencedSave(
 
     public bool HasAsserted(object transaction, HoldingHandle handle) => transaction.Equals(_transaction) && _asserted.Contains(handle);
 
-    /// <summary>Starts tracking a transaction and forgets earlier assertions.</summary>
+    /// <summary>
+    /// Starts tracking a transaction, and forgets which fencing tokens were verified in earlier transactions.
+    /// </summary>
     /// <param name="transaction">The transaction. A new transaction can reuse the object of an earlier one.</param>
     public void Begin(object transaction) => (_transaction, _asserted) = (transaction, []);
 

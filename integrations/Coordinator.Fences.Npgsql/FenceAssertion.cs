@@ -4,15 +4,15 @@ using Npgsql;
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// Calls <c>coordinator.assert_fence</c> for each resource of a grant, in a fixed order so that all callers lock the
-/// rows in the same order.
+/// Verifies a fencing token in PostgreSQL by calling <c>coordinator.assert_fence</c> for each resource of a handle. The
+/// resources are processed in a fixed order, so that all callers lock the fence rows in the same order.
 /// </summary>
 /// <remarks>
-/// Tokens are not sufficient in two cases. Tokens of different clusters are not comparable, so a database that two
-/// clusters write to can have seen higher tokens than the older cluster grants. For shared holders, the floor is the
-/// earliest holder's token, which does not show that a later holder has been replaced. In both cases, the holder's own
-/// cluster is queried while the rows are locked. If the grant is still held at that point, no successor can have
-/// written.
+/// Comparing tokens is not sufficient in two cases. First, tokens of different clusters are not comparable, so a
+/// database that two clusters write to can have seen higher tokens than the older cluster grants. Second, for shared
+/// locks and semaphores, the floor is the earliest holder's token, which does not show that a later holder has been
+/// replaced. In both cases, the holder's own cluster is queried while the rows are locked. If the resource is still
+/// held at that point, no successor can have written.
 /// </remarks>
 internal sealed record FenceAssertion(string[] Resources, long Token, long Floor)
 {
@@ -21,11 +21,15 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
 
     private const string Savepoint = "coordinator_fence";
 
-    /// <summary>A token that is never rejected. Asserting it locks the rows and raises their floors.</summary>
+    /// <summary>
+    /// A fencing token that is never rejected. Asserting it only locks the fence rows and raises their stored token
+    /// floors.
+    /// </summary>
     private const long AnyToken = long.MaxValue;
 
     /// <summary>
-    /// The handle whose cluster can confirm the grant, or <see langword="null"/> if only a token is known.
+    /// The handle that is used to check with the cluster that the lock is still held, or <see langword="null"/> if only
+    /// a fencing token is known.
     /// </summary>
     public HoldingHandle? Holder { get; init; }
 
@@ -44,8 +48,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         string[] resources = handle switch
         {
             LockHandle locks => [.. locks.Names.Order(StringComparer.Ordinal)],
-            // Each kind has its own name space. Valid names have no empty segment, so these cannot collide with a
-            // lock's name.
+            // A semaphore or an election can have the same name as a lock, so add a prefix. The double slash prevents
+            // collisions, because valid lock names have no empty segment.
             SemaphoreHandle => [$"semaphore//{handle.Name}"],
             LeadershipHandle => [$"election//{handle.Name}"],
             _ => [handle.Name],
@@ -83,8 +87,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
             }
             catch (PostgresException e) when (e.SqlState == NpgsqlFences.RefusedSqlState)
             {
-                // Query the cluster without the row locks first, so that other transactions do not wait for a cluster
-                // that might be unavailable.
+                // The database rejected the token. Roll back to release the row locks before first querying the
+                // cluster, so that other transactions do not wait for a cluster that might be unavailable.
                 await RunAsync(new($"ROLLBACK TO SAVEPOINT {Savepoint}"), new($"RELEASE SAVEPOINT {Savepoint}")).ConfigureAwait(false);
                 if (await IsHeldInLogAsync().ConfigureAwait(false) == true)
                 {
@@ -117,7 +121,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
                 batch.ExecuteNonQuery();
         }
 
-        // The query completes on the client's own threads, so it is safe for the caller to block.
+        // The cluster query completes on the client's own threads and needs no thread pool thread, so a synchronous
+        // caller can safely block on it.
         Task<bool?> IsHeldInLogAsync()
         {
             Task<bool?> asking = Holder.IsHeldInLogAsync(cancellationToken);
@@ -138,8 +143,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
     };
 
     /// <summary>
-    /// Verifies that the transaction is active on the connection. Npgsql ignores a command's transaction, and an
-    /// assertion outside a transaction would end before the writes.
+    /// Verifies that the transaction is active on the connection. Npgsql does not check this, and outside a transaction
+    /// the fence's row locks would be released before the caller writes.
     /// </summary>
     private static void RequireOpen(NpgsqlTransaction? transaction, NpgsqlConnection connection)
     {

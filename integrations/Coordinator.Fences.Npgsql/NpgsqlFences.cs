@@ -4,12 +4,12 @@ using Npgsql;
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// Provides fences for PostgreSQL 14 and later. A transaction that asserts its lock's fencing token is rejected if a
-/// later holder has already asserted the lock.
+/// Provides fencing token checks (fences) for PostgreSQL 14 and later. A transaction presents (asserts) its lock's
+/// fencing token, and is rejected if a later holder of the lock has already presented its own.
 /// </summary>
 /// <remarks>
-/// If two committed transactions have asserted the same resource, the token of the later transaction is never below the
-/// floor of the earlier one.
+/// If two committed transactions have asserted the same resource, the fencing token of the later transaction is never
+/// below the token floor of the earlier one.
 /// </remarks>
 public static class NpgsqlFences
 {

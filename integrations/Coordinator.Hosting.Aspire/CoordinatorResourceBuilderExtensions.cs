@@ -141,8 +141,8 @@ public static class CoordinatorResourceBuilderExtensions
             .WithHttpHealthCheck("/health/ready", endpointName: ICoordinatorResource.EndpointName);
 #pragma warning disable ASPIRECERTIFICATES001 // Aspire may still change how certificates are given; nothing of it shows here.
         return builder
-            // Only the local machine can reach the server. Use WithHttpsCertificate or WithHttpsDeveloperCertificate to
-            // enable TLS.
+            // TLS is off by default, because only the local machine can reach the server. Use WithHttpsCertificate or
+            // WithHttpsDeveloperCertificate to enable it.
             .WithoutHttpsCertificate()
             .WithHttpsCertificateConfiguration(certificate =>
             {
@@ -160,11 +160,11 @@ public static class CoordinatorResourceBuilderExtensions
     /// <summary>Returns the host names other than localhost under which Aspire routes callers to the server.</summary>
     private static IEnumerable<string> HostsOf(IResource silo) =>
     [
-        // The names under which other containers reach a container.
+        // The host names that other containers use to reach the server's container.
         silo.Name, $"{silo.Name}.dev.internal", .. silo.Annotations.OfType<ContainerNetworkAliasAnnotation>().Select(other => other.Alias),
-        // The names under which containers reach the host, through Aspire's tunnel, Docker or Podman.
+        // The host names that containers use to reach the host machine, through Aspire's tunnel, Docker or Podman.
         KnownHostNames.DefaultContainerTunnelHostName, KnownHostNames.DockerDesktopHostBridge, "host.containers.internal",
-        // The names in the dashboard's links.
+        // The host names in the links of the Aspire dashboard.
         "*.dev.localhost",
     ];
 

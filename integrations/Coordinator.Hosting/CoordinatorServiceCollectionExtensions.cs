@@ -100,7 +100,8 @@ public static class CoordinatorServiceCollectionExtensions
             options.Configure(configure);
         options.PostConfigure<ILoggerFactory>((read, loggers) => read.LoggerFactory ??= loggers);
         services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
-        // An explicit registration replaces the client that the application's own silo registered.
+        // An explicitly registered client replaces the client that was registered automatically because the
+        // application's silo hosts Coordinator.
         if (key is null && services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
             services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
         if (key is null)

@@ -2,12 +2,12 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Classifies the exceptions of work that was requested to stop.</summary>
+/// <summary>Classifies the exceptions that a job or leader service throws after it was requested to stop.</summary>
 internal static class Endings
 {
     /// <summary>
-    /// Returns whether an exception is the expected reaction to a stop request or a lost lock. That is a cancellation,
-    /// which some libraries wrap in their own exceptions, or a fence that rejected the token.
+    /// Returns whether an exception is the expected reaction to a stop request or a lost lock. Expected exceptions are
+    /// a cancellation and a <see cref="LockLostException"/>, also if a library has wrapped them in its own exception.
     /// </summary>
     public static bool IsOrderly(Exception e) => e is OperationCanceledException or LockLostException
         || (e is AggregateException several ? several.InnerExceptions.All(IsOrderly) : e.InnerException is { } inner && IsOrderly(inner));

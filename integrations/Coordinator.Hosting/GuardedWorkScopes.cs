@@ -3,7 +3,10 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Coordinator.Hosting;
 
-/// <summary>The scopes that begin before each execution of guarded work and end after it.</summary>
+/// <summary>
+/// The callbacks that run before each execution of a job or leader service, as registered through
+/// <see cref="IGuardedWorkOptions"/>. Each callback returns a scope that is disposed when the execution ends.
+/// </summary>
 internal sealed class GuardedWorkScopes
 {
     private readonly List<(Func<IServiceProvider, HoldingHandle, IDisposable> Begin, Action<IServiceProvider>? Check)> _scopes = [];
@@ -26,7 +29,8 @@ internal sealed class GuardedWorkScopes
     }
 
     /// <summary>
-    /// Begins all scopes. The method is synchronous so that ambient state that a scope sets flows to the caller.
+    /// Runs all registered callbacks and returns an object that disposes their scopes. The method is synchronous so
+    /// that <c>AsyncLocal</c> state that a callback sets flows to the caller.
     /// </summary>
     public IDisposable Begin(IServiceProvider services, HoldingHandle held)
     {

@@ -119,7 +119,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
             {
                 IConfiguration configuration = services.GetRequiredService<IConfiguration>();
                 connect(options, configuration, services);
-                // Read from the configuration, so that an operator can enable it for one start without a code change.
+                // Read TrustStorage from the configuration, so that an operator can enable it for one start without a
+                // code change.
                 options.TrustStorage = configuration.GetValue("Coordinator:TrustStorage", false);
                 configure?.Invoke(options);
             })
@@ -136,9 +137,11 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton<KnownOutage>();
         builder.Services.AddSingleton<InstanceSilo>();
-        // Start first and stop last, because other hosted services may need locks to start.
+        // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
+        // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(services => services.GetRequiredService<InstanceSilo>()));
-        // These services are for MapCoordinator, which accepts the application's own AllowedHosts.
+        // Register the services that MapCoordinator needs. Its endpoint accepts the host names in the application's own
+        // AllowedHosts setting.
         builder.Services.AddInterfaceServices().Configure<IConfiguration>((options, configuration) => options.AllowedHosts =
             configuration["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts
                 ? hosts : ["*"]);

@@ -5,10 +5,13 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Logs once when a database outage makes the instance unavailable, and once when the outage ends. The database is not
-/// probed while the instance is ready.
+/// Logs once when a database outage makes Coordinator unavailable in this instance, and once when the outage ends. The
+/// database is not probed while the instance is ready.
 /// </summary>
-/// <param name="health">The outage state for the health check, which would otherwise wait for the cluster.</param>
+/// <param name="health">
+/// Records the outage, so that the health check can report it immediately instead of waiting for a cluster request to
+/// time out.
+/// </param>
 internal sealed class InstanceOutages(InstanceDatabase database, Func<bool> isReady, KnownOutage health, ILogger log)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);

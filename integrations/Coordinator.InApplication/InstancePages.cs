@@ -11,15 +11,18 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Serves the silo's interfaces as an endpoint of the application. All requests are rejected until the application has
-/// configured authorization.
+/// Serves Coordinator's console and its HTTP and WebSocket interfaces as an endpoint of the application. All requests
+/// are rejected until the application has configured authorization.
 /// </summary>
 internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder endpoints)
 {
     private const string Forgotten =
         "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
 
-    /// <summary>The item that ASP.NET Core sets when the authorization middleware has processed the endpoint.</summary>
+    /// <summary>
+    /// The key that ASP.NET Core adds to <c>HttpContext.Items</c> when the authorization middleware has processed the
+    /// endpoint.
+    /// </summary>
     private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
 
     private volatile Pipeline? _pipeline;
@@ -34,7 +37,8 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
         }
         HttpRequest request = context.Request;
         (PathString pathBase, PathString path) = (request.PathBase, request.Path);
-        // The last route segment is the catch-all path, which the interfaces parse themselves.
+        // Move the route prefix into PathBase. The prefix is every route segment except the last, which is the
+        // catch-all path that Coordinator's own router parses.
         int length = LengthOf(path.Value ?? "", ((RouteEndpoint)endpoint).RoutePattern.PathSegments.Count - 1);
         request.PathBase = pathBase.Add(path.Value![..length]);
         request.Path = path.Value[length..];
@@ -49,8 +53,8 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     }
 
     /// <summary>
-    /// Returns whether authorization is configured. ASP.NET Core enforces an endpoint's requirements before it calls
-    /// the endpoint.
+    /// Returns whether the application has configured authorization for the endpoint. This method does not evaluate the
+    /// policy, because ASP.NET Core enforces it before it calls the endpoint.
     /// </summary>
     private static async Task<bool> IsDecidedAsync(Endpoint endpoint, HttpContext context) =>
         endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
@@ -66,7 +70,7 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     }
 
     /// <summary>
-    /// Returns the request pipeline, which is rebuilt when the silo is replaced or its cluster becomes known.
+    /// Returns the request pipeline, which is rebuilt when the silo is replaced or when the cluster id becomes known.
     /// </summary>
     private Pipeline PipelineOf(SiloHost? host)
     {

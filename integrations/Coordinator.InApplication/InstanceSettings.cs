@@ -10,11 +10,11 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// The source of settings for the application's configuration. It reads directly from the database before the host is
-/// built, and from the instance once that is running.
+/// Provides Coordinator settings to the application's configuration. Before the application's host is built, the
+/// settings are read directly from the database. Once this instance's silo is running, they are read from the silo.
 /// </summary>
 /// <param name="read">Returns the options that are known without the application's services.</param>
-/// <param name="services">The application's services, before they are built.</param>
+/// <param name="services">The application's service collection, before the service provider is built.</param>
 internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceCollection services)
 {
     private readonly TaskCompletionSource<InstanceSilo> _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -25,8 +25,8 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
     public void Follow(InstanceSilo silo) => _running.TrySetResult(silo);
 
     /// <summary>
-    /// Checks the options and finds the keys that decrypt stored secrets. No services exist yet, so only the Configure
-    /// calls that were made so far and need no services are applied.
+    /// Validates the options and gets the encryption keys for stored secret values. The service provider does not exist
+    /// yet, so only those Configure calls are applied that were already made and that need no services.
     /// </summary>
     private void Prepare()
     {

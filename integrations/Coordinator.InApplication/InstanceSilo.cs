@@ -15,13 +15,13 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Runs the silo inside an application instance. It has its own host and does not affect the application's own Orleans
-/// silo.
+/// Runs the Coordinator silo inside an application instance. The silo has its own .NET host and does not affect an
+/// Orleans silo of the application.
 /// </summary>
 /// <remarks>
 /// A failure of the silo never fails the application's startup or stops the application. If the silo cannot continue,
-/// for example after a long process pause, a new silo replaces it. It serves the application's other services until all
-/// of them have stopped.
+/// for example after a long process pause, a new silo replaces it. During shutdown, the silo keeps running until the
+/// application's other services have stopped.
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InstanceSilo(
@@ -33,14 +33,16 @@ internal sealed class InstanceSilo(
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
-    /// <summary>Time for shutdown steps that need no database, such as notifying the other instances.</summary>
+    /// <summary>
+    /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
+    /// </summary>
     private static readonly TimeSpan LastPatience = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The retry delay after an error that only an operator can fix. Each attempt leaves a row in Orleans' membership
-    /// table for a week.
+    /// The retry delay after an error that only an operator can fix. It is long because each attempt leaves a row in
+    /// Orleans' membership table for a week.
     /// </summary>
     private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
 
@@ -49,7 +51,8 @@ internal sealed class InstanceSilo(
     private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
     private Task _runs = Task.CompletedTask;
 
-    // Created only once, because it tracks password changes relative to the configuration at application startup.
+    // Create this object only once. It picks up password changes only if it is created while the configuration still
+    // has the connection string from application startup.
     private InstanceDatabase? _database;
 
     /// <summary>The running host, or null if none is running.</summary>
@@ -65,9 +68,9 @@ internal sealed class InstanceSilo(
     }
 
     /// <summary>
-    /// Starts the silo before the application's own services, so that they find it ready. If the database is
-    /// unavailable or the machine is busy, startup continues after <see cref="StartMax"/> and the first requests wait
-    /// instead.
+    /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
+    /// If the silo is not ready within <see cref="StartMax"/>, for example because the database is unavailable,
+    /// application startup continues and the first requests wait instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -95,13 +98,14 @@ internal sealed class InstanceSilo(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Runs after all other services have stopped. It releases their locks and then notifies the other instances that
-    /// this instance is leaving.
+    /// Stops the silo after all other services have stopped. It releases their locks and then notifies the other
+    /// instances that this instance is leaving.
     /// </summary>
     /// <remarks>
-    /// It waits for up to the application's shutdown timeout, unless the database is unavailable, because Orleans would
-    /// retry recording the shutdown for a minute. The other instances then detect the exit themselves, and their epochs
-    /// fence whatever still runs here.
+    /// This method waits for up to the application's shutdown timeout. If the database is unavailable, it returns
+    /// early, because Orleans would keep trying to record the shutdown for a minute. The other instances then detect
+    /// the exit themselves. When they take over, they raise the storage epoch, which blocks any further writes from
+    /// this instance.
     /// </remarks>
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
@@ -122,7 +126,7 @@ internal sealed class InstanceSilo(
     }
 
     /// <summary>
-    /// Cancels the silo. If the application's host failed to start, it is disposed without being stopped first.
+    /// Cancels the silo. This is needed because a host that failed to start is disposed without being stopped first.
     /// </summary>
     public void Dispose() => _stopping.Cancel();
 

@@ -37,9 +37,9 @@ public sealed partial class TestCluster
 
     /// <summary>Resumes the paused machine of the client that holds a handle.</summary>
     /// <remarks>
-    /// Application code that uses <see cref="TimeOf(CoordinatorClient)"/> resumes first. This is the worst case after a
-    /// real pause, because that code can write before it learns of a loss. <c>LostToken</c> is then canceled if the
-    /// grant is lost.
+    /// Application code that uses <see cref="TimeOf(CoordinatorClient)"/> resumes before the client does. This is the
+    /// worst case after a real pause, because that code can write before it learns that its lock is lost. The client
+    /// then resumes and cancels <c>LostToken</c> if the lock is lost.
     /// </remarks>
     /// <param name="held">A handle of the client to resume.</param>
     /// <returns>A task that completes when the client and the application code have caught up.</returns>

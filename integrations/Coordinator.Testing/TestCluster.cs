@@ -92,12 +92,12 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Quickly advances the application's timers and clocks by days or years, while the cluster and its clients skip
-    /// the time between those timers.
+    /// Quickly advances the application's timers and clocks by days or years. For the cluster and its clients, the time
+    /// between the application's timers does not pass.
     /// </summary>
     /// <remarks>
-    /// Every application timer fires. No session expires during skipped time, and events that the cluster times itself,
-    /// such as the retry of a job, happen later. To test the loss of locks, use <see cref="AdvanceAsync"/>.
+    /// Every application timer fires. No session expires during skipped time, and events that the cluster schedules
+    /// itself, such as the retry of a job, are postponed. To test the loss of locks, use <see cref="AdvanceAsync"/>.
     /// </remarks>
     /// <param name="by">The time to skip.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>

@@ -17,7 +17,10 @@ public sealed class TestClusterOptions
     /// </remarks>
     public TimeSpan MovesByItselfFor { get; init; }
 
-    /// <summary>Gets the real time without any activity or time advance after which waiting calls fail.</summary>
+    /// <summary>
+    /// Gets the real time after which pending client calls fail if the test shows no activity and simulated time does
+    /// not advance.
+    /// </summary>
     /// <value>The default is 10 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.</value>
     /// <remarks>
     /// The timeout detects tests that would otherwise wait forever. It does not apply while a debugger is attached.

@@ -3,8 +3,8 @@ using Coordinator.Client;
 namespace Coordinator.Testing;
 
 /// <summary>
-/// An in-memory fence for the fake stores of a test. It records the highest token that it has seen and rejects lower
-/// tokens, like <c>UPDATE … WHERE fence &lt;= @token</c>. This class is thread-safe.
+/// An in-memory fencing token check for a test's fake data stores. It records the highest fencing token that it has
+/// seen and rejects lower tokens, like <c>UPDATE … WHERE fence &lt;= @token</c>. This class is thread-safe.
 /// </summary>
 public sealed class TestFence
 {
@@ -29,10 +29,13 @@ public sealed class TestFence
     /// </returns>
     public bool Admits(long fencingToken) => Admits(fencingToken, fencingToken);
 
-    /// <summary>Checks a handle's fencing token and records its floor if the token is accepted.</summary>
+    /// <summary>
+    /// Checks a handle's fencing token and, if the token is accepted, records the handle's
+    /// <see cref="HoldingHandle.Floor"/>.
+    /// </summary>
     /// <remarks>
-    /// Concurrent readers or semaphore holders do not reject each other. Each rejects only the holders that preceded
-    /// the earliest of them.
+    /// Concurrent readers or semaphore holders do not cause each other to be rejected. Only tokens that are older than
+    /// the token of the earliest concurrent holder are rejected.
     /// </remarks>
     /// <param name="held">The handle of the writer.</param>
     /// <returns>

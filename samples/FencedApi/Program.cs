@@ -47,7 +47,7 @@ app.MapPost("/orders/{id:int}/ship", async (int id, int? pauseSeconds, Coordinat
 });
 await app.RunAsync();
 
-// Runs one statement in a transaction that first asserts the lock's fence.
+// Runs one statement in a transaction that first verifies the lock's fencing token.
 static async Task<string?> ExecuteAsync(NpgsqlDataSource shop, LockHandle held, CancellationToken stopping, string sql, params object[] values)
 {
     await using NpgsqlConnection connection = await shop.OpenConnectionAsync(stopping);

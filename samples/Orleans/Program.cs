@@ -8,9 +8,12 @@ using Orleans;
 using Orleans.Hosting;
 using Orleans.Runtime;
 
-// Start a Coordinator server, and then start this program in several terminals: first without arguments, then with "--
-// --port 11112", "-- --port 11113" and so on. All silos sell tickets through one grain. Stop the silo that hosts the
-// grain with Ctrl-C or kill -9, and the grain continues in another silo.
+// Start a Coordinator server, and then start this program in several terminals, each with its own port:
+//   dotnet run
+//   dotnet run -- --port 11112
+//   dotnet run -- --port 11113
+// All silos sell tickets through one grain. Stop the silo that hosts the grain with Ctrl-C or kill -9, and the grain
+// continues in another silo.
 HostApplicationBuilder builder = Host.CreateApplicationBuilder(args);
 int port = builder.Configuration.GetValue("port", 11111);
 string coordinator = builder.Configuration["address"] ?? "http://127.0.0.1:7400";
@@ -30,9 +33,9 @@ internal sealed class BoxOffice(CoordinatorClient coordinator, ILocalSiloDetails
 {
     public async Task<string> SellAsync()
     {
-        // While cluster membership is changing, Orleans can activate this grain twice. The lock has only one holder,
-        // and the version check rejects a holder that was paused for too long, because another holder has written the
-        // next version.
+        // While cluster membership is changing, Orleans can activate this grain twice. The lock lets only one
+        // activation sell at a time. If a holder is paused for too long and loses the lock, the version check rejects
+        // its write, because the next holder has already written a newer version.
         await using LockHandle held = await coordinator.Locks.AcquireAsync("samples/tickets", TimeSpan.FromSeconds(10));
         ConfigEntry? sold = await coordinator.Configuration.GetAsync("samples/tickets");
         int number = (sold?.GetJson<int>() ?? 0) + 1;

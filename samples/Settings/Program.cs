@@ -3,8 +3,8 @@ using Coordinator.Configuration;
 using Microsoft.Extensions.Options;
 
 // Change the greeting while the program is running:
-// curl -X PUT http://127.0.0.1:7400/v1/config/samples/greeter/Greeting/Text -H 'Content-Type: text/plain' -d 'Good
-// evening'
+//   curl -X PUT http://127.0.0.1:7400/v1/config/samples/greeter/Greeting/Text \
+//     -H 'Content-Type: text/plain' -d 'Good evening'
 //   curl http://127.0.0.1:5000
 // To validate a change before it takes effect, see docs/releases.md.
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);

@@ -9,7 +9,10 @@ namespace Coordinator.Benchmarks;
 /// </summary>
 internal static class FailoverBenchmark
 {
-    /// <summary>The recovery time before each failure, so that the previous failure does not affect it.</summary>
+    /// <summary>
+    /// The time for which the cluster runs normally before each injected failure, so that the previous failure does not
+    /// affect the measurement.
+    /// </summary>
     private static readonly TimeSpan RestTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan SilenceTime = TimeSpan.FromSeconds(6);

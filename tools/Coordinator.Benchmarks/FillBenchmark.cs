@@ -7,8 +7,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures memory use, write stalls during snapshots, and restart time with a large state. It runs a single silo with
-/// all three peers when empty, at 10% and at full capacity, and then three silos with one peer each.
+/// Measures memory use, write stalls during snapshots, and restart time with a large state. It first runs a single silo
+/// with all three peers, with no keys, 10% of the keys and all keys. It then runs three silos with one peer each.
 /// </summary>
 internal static class FillBenchmark
 {
@@ -28,8 +28,7 @@ internal static class FillBenchmark
             return 2;
         Console.WriteLine(Machine.Description);
         Console.WriteLine(
-            $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"filled s",9} {"longest write ms",17} {"silo MiB",9} {"PostgreSQL MiB",15} "
-            + $"{"stopped s",10} {"serves s",9} {"of a core s",12} {"silo MiB",9}");
+            $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} {"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
         foreach (int count in (int[])[0, keys / 10, keys])
             await MeasureAsync(() => [SiloUnderTest.Begin($"http://127.0.0.1:{ServerProcess.FreePort()}")], count);
         await MeasureAsync(() => SiloCluster.BeginLinked(groups: 1), keys);
@@ -74,7 +73,7 @@ internal static class FillBenchmark
 
     /// <summary>
     /// Waits until all silos are ready and all peers have caught up. Readiness alone is not enough, because a silo can
-    /// serve through the others before its peer has caught up.
+    /// forward requests to other silos before its own peer has caught up.
     /// </summary>
     private static async Task WholeAsync(SiloUnderTest[] silos)
     {

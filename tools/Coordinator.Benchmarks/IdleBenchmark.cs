@@ -11,7 +11,8 @@ namespace Coordinator.Benchmarks;
 internal static class IdleBenchmark
 {
     /// <summary>
-    /// The time for startup work to finish, during which the groups quiesce and the databases complete their cleanup.
+    /// The delay before measuring, which lets the groups become idle and the databases complete their cleanup after
+    /// startup.
     /// </summary>
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(60);
 
@@ -36,7 +37,7 @@ internal static class IdleBenchmark
             Console.Error.WriteLine("idle requires Linux, because it reads /proc.");
             return 2;
         }
-        Console.WriteLine($"{"groups",8} {"start s",9} {"spread s",9} {"silos % of a core",19} {"PostgreSQL % of a core",23} {"MiB a silo",12}");
+        Console.WriteLine($"{"groups",8} {"start s",9} {"balance s",9} {"silos % of a core",19} {"PostgreSQL % of a core",23} {"MiB per silo",12}");
         double one = await MeasureAsync(1, TimeSpan.FromSeconds(seconds));
         double many = await MeasureAsync(groups, TimeSpan.FromSeconds(seconds));
         if (groups > 1)

@@ -8,8 +8,9 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures lock latency on an application instance that is not the primary instance, with direct connections and with
-/// connections through the database. The two modes alternate on one server, so that they see the same background load.
+/// Measures lock latency when Coordinator runs inside an application, on an instance other than the primary instance
+/// that serves the locks. It compares direct connections between the instances with connections through the database.
+/// The two modes alternate on one PostgreSQL server, so that they see the same background load.
 /// </summary>
 internal static class InstancesBenchmark
 {

@@ -8,8 +8,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures the throughput of one loopback link between two silos in this process, with heartbeats and with appends of
-/// 128 bytes and 64 KiB. The result covers both ends and excludes the handshake.
+/// Measures the throughput of one loopback connection between two silos in this process. It sends heartbeats, and
+/// appends of 128 bytes and of 64 KiB. The result covers both ends of the connection and excludes the handshake.
 /// </summary>
 internal static class LinkBenchmark
 {
@@ -20,14 +20,14 @@ internal static class LinkBenchmark
         if (NumberOption.Seconds.Parse("links", args) is not { } seconds)
             return 2;
         long received = 0;
-        // The silo with the lower ID opens the link, so it needs the other silo's address.
+        // The silo with the lower ID opens the connection, so start silo "b" first and give its address to silo "a".
         await using SiloLinks listener = Start("b", new LinkPeer("a", new Uri("ws://127.0.0.1:1")), () => Interlocked.Increment(ref received));
         await listener.StartAsync(CancellationToken.None);
         await using SiloLinks dialer = Start("a", new LinkPeer("b", new Uri($"ws://{listener.Address}")), () => 0);
         await dialer.StartAsync(CancellationToken.None);
         while (!dialer.StatusOf("b").IsUp)
             await Task.Delay(10);
-        Console.WriteLine($"{"entry bytes",12} {"messages/s",12} {"MB/s",8} {"messages of the wire/s",24}");
+        Console.WriteLine($"{"entry bytes",12} {"messages/s",12} {"MB/s",8} {"wire messages/s",24}");
         foreach (int bytes in EntryBytes)
         {
             await MeasureAsync(dialer, bytes, TimeSpan.FromSeconds(1), () => Interlocked.Read(ref received));

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>The numeric option of a benchmark that has only one option.</summary>
+/// <summary>The command-line option of a benchmark that takes a single number.</summary>
 internal sealed record NumberOption(string Name, int Default, int Min, int Max)
 {
     public static readonly NumberOption Entries = new("--entries", Default: 10_000_000, Min: 100_000, Max: 1_000_000_000);

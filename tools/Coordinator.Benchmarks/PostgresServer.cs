@@ -9,8 +9,8 @@ namespace Coordinator.Benchmarks;
 internal sealed record PostgresServer(string Folder, int Pid, string SocketFolder, int Port)
 {
     /// <summary>
-    /// Returns the running or killed servers of a silo's data folder. The main server comes first, followed by any
-    /// per-peer servers.
+    /// Returns the running or killed PostgreSQL servers of a silo's data folder. The main server comes first, followed
+    /// by any per-peer servers.
     /// </summary>
     public static PostgresServer[] FindAll(string dataFolder)
     {
@@ -19,7 +19,9 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
         return [.. peers.Order(StringComparer.Ordinal).Prepend(dataFolder).Select(Read).OfType<PostgresServer>()];
     }
 
-    /// <summary>Returns a connection string for the silos' role, which is allowed to create databases.</summary>
+    /// <summary>
+    /// Returns a connection string for the PostgreSQL role that the silos use, which is allowed to create databases.
+    /// </summary>
     public string ConnectionString(string database) => new NpgsqlConnectionStringBuilder
     {
         Host = SocketFolder.Length > 0 ? SocketFolder : "127.0.0.1",
@@ -31,8 +33,8 @@ internal sealed record PostgresServer(string Folder, int Pid, string SocketFolde
     }.ConnectionString;
 
     /// <summary>
-    /// Kills a server that its silos left running, and deletes its socket folder, which remains after an unclean
-    /// shutdown.
+    /// Kills this PostgreSQL server if its silos left it running. Also deletes its socket folder, which remains after
+    /// an unclean shutdown.
     /// </summary>
     public void Remove()
     {

@@ -51,8 +51,8 @@ internal static class ProcessTimes
     }
 
     /// <summary>
-    /// Returns the memory of a server and its children, which is the sum of their private memory plus the largest
-    /// shared amount.
+    /// Returns the memory use in bytes of a server process and its children. It is the sum of their private memory plus
+    /// the largest amount of shared memory that any of them uses.
     /// </summary>
     public static long TreeBytes(int[] pids)
     {

@@ -60,7 +60,9 @@ internal sealed class SiloCluster : IFailoverCluster
         }
     }
 
-    /// <summary>Starts the silos of a cluster host without waiting for them to become ready.</summary>
+    /// <summary>
+    /// Starts three silos with <c>Coordinator:Host</c> set to <c>Cluster</c>, without waiting for them to become ready.
+    /// </summary>
     public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, ClusterSecurity.None, new HttpClient());
 
     /// <inheritdoc cref="BeginLinked(int)"/>
@@ -154,7 +156,10 @@ internal sealed class SiloCluster : IFailoverCluster
         }
     }
 
-    /// <summary>Uses the operator token of the silo that is queried for the status.</summary>
+    /// <summary>
+    /// Authenticates the HTTP client with the operator token of the first silo, which is the silo that is queried for
+    /// the status.
+    /// </summary>
     private void UseOperatorToken() => _http.DefaultRequestHeaders.Authorization =
         new AuthenticationHeaderValue("Bearer", File.ReadAllText(Path.Combine(_silos[0].DataFolder, "operator.token")).Trim());
 

@@ -3,7 +3,10 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>A quick end-to-end benchmark of the client, connection, leader, quorum and PostgreSQL.</summary>
+/// <summary>
+/// A quick end-to-end benchmark of the whole request path, from the .NET client through the leader and its quorum to
+/// PostgreSQL.
+/// </summary>
 internal static class SmokeBenchmark
 {
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(2);

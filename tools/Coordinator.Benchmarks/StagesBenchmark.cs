@@ -4,8 +4,8 @@ using Coordinator.Benchmarks.Compare;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Breaks down the latency of a put using the silos' metrics and Linux counters. It reports means, so that the stages
-/// add up to the total.
+/// Breaks down the latency of a configuration write into stages, using the silos' metrics and Linux counters. It
+/// reports means, so that the stages add up to the total.
 /// </summary>
 internal static class StagesBenchmark
 {
@@ -45,7 +45,7 @@ internal static class StagesBenchmark
         }
     }
 
-    /// <summary>Prints the breakdown of one row.</summary>
+    /// <summary>Prints the latency breakdown of one benchmark.</summary>
     /// <param name="rise">Returns the increase of a metric on a silo. Silo 0 hosts the leader.</param>
     private static void Print(Row row, Figures figures, long switches, Func<int, string, double> rise)
     {

@@ -7,7 +7,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Benchmarks;
 
-/// <summary>Measures how the cost of a peer's state scales with its size. The cost should grow linearly.</summary>
+/// <summary>
+/// Measures how the memory use, update time and snapshot time of a peer's state scale with its size. They should grow
+/// at most linearly.
+/// </summary>
 internal static class StateBenchmark
 {
     private const int ValueBytes = 100;
@@ -50,7 +53,7 @@ internal static class StateBenchmark
         double changeUs = Stopwatch.GetElapsedTime(startedAt).TotalMicroseconds / changes;
         double memory = (GC.GetTotalMemory(forceFullCollection: true) - before) / Mebibyte;
 
-        // Pass the expected size, as a peer does from its second snapshot onward.
+        // Pass the expected size of the snapshot buffer to Freeze, as a real peer does from its second snapshot onward.
         int expected = state.Freeze().BeginningBytes;
         startedAt = Stopwatch.GetTimestamp();
         FrozenState frozen = state.Freeze(expected);

@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Stops a benchmark gracefully on Ctrl-C and similar signals. Its servers have their own process groups and would
-/// otherwise be left running with their data.
+/// Stops a benchmark gracefully on Ctrl-C and similar signals. The servers that a benchmark starts have their own
+/// process groups and do not receive the signal. Without this class, they would keep running and their data would not
+/// be deleted.
 /// </summary>
 internal static class StopSignals
 {

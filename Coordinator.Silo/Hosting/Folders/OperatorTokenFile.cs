@@ -6,8 +6,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The file that holds the operator token. It is created at the first start in the data folder, whose readers already
-/// have full access.
+/// The file that holds the operator token. By default, it is created in the data folder at the first start. This is
+/// safe because a user who can read the data folder already has full access.
 /// </summary>
 internal static class OperatorTokenFile
 {
@@ -19,8 +19,10 @@ internal static class OperatorTokenFile
     public static string PathIn(string dataFolder) => Path.Combine(dataFolder, FileName);
 
     /// <summary>
-    /// Returns the options with the token and its path filled in. An explicitly configured file must exist.
+    /// Reads the operator token file, and creates the default file if it is missing. An explicitly configured file must
+    /// already exist.
     /// </summary>
+    /// <returns>The options with the token and the file's path filled in.</returns>
     /// <exception cref="StartupException">The file cannot be read or written.</exception>
     public static CoordinatorOptions ReadOrMake(CoordinatorOptions options)
     {

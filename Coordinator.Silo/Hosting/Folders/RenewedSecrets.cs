@@ -3,14 +3,15 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Reloads the secret files while the silo runs: the operator token, the encryption keys and the cluster secrets.
+/// Periodically reloads the files that hold the operator token, the encryption keys and the cluster secrets while the
+/// silo runs.
 /// </summary>
 /// <remarks>
-/// A missing or invalid file changes nothing and is logged once. If a file is written in several steps, each valid
-/// intermediate state takes effect.
+/// If a file is missing or invalid, the previous secret stays in effect and the problem is logged once. If a file is
+/// written in several steps, each valid intermediate state takes effect.
 /// </remarks>
 /// <param name="options">The options at startup.</param>
-/// <param name="take">Receives the complete updated options. Calls do not overlap.</param>
+/// <param name="take">A callback that receives the complete updated options. Calls do not overlap.</param>
 internal sealed class RenewedSecrets(CoordinatorOptions options, Action<CoordinatorOptions> take, ILogger logger, TimeProvider time) : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -45,7 +46,8 @@ internal sealed class RenewedSecrets(CoordinatorOptions options, Action<Coordina
             }
             catch (Exception e) when (e is StartupException or FormatException or IOException or UnauthorizedAccessException)
             {
-                // Log a problem only when it is seen twice, because the file may be partially written.
+                // Log a problem only when two consecutive checks find it, because the first check may have read a
+                // partially written file.
                 if (file.Problem == e.Message && !file.IsTold)
                     logger.SecretRefused(file.Path, e.Message);
                 file.IsTold = file.Problem == e.Message;
@@ -67,7 +69,10 @@ internal sealed class RenewedSecrets(CoordinatorOptions options, Action<Coordina
         }
     }
 
-    /// <summary>Lists the files to reload. Each reader returns equal options while its file is unchanged.</summary>
+    /// <summary>
+    /// Lists the secret files to reload, each with a function that applies the file to the options. The function leaves
+    /// the options unchanged if the file has not changed.
+    /// </summary>
     private static IEnumerable<SecretFile> FilesOf(CoordinatorOptions options)
     {
         if (options.OperatorTokenPath is { } token)

@@ -8,7 +8,8 @@ internal readonly record struct DiskSpace(long FreeBytes, long SizeBytes)
     private const long Gibibyte = 1L << 30;
 
     /// <summary>
-    /// Enough free space for days of log writes at full speed. On a small disk, a tenth of its size is enough.
+    /// The amount of free space above which a disk is never reported as nearly full. It is enough for days of log
+    /// writes at full speed. On a small disk, the threshold is a tenth of the disk size instead.
     /// </summary>
     private const long EnoughBytes = 5 * Gibibyte;
 

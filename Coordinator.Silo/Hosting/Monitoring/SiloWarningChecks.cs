@@ -9,12 +9,12 @@ using ProgramVersion = Coordinator.Peers.ProgramVersion;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Checks once a minute for developing problems with disks, clocks, the certificate, permissions, database settings,
-/// configuration size and backups.
+/// Checks once a minute for problems with disks, clocks, the certificate, permissions, database settings, configuration
+/// size and backups.
 /// </summary>
 /// <remarks>
-/// Logs when a problem begins and ends, and maintains the list for the status page. The checks never throw, because the
-/// silo can serve without them.
+/// This class logs when a problem begins and ends, and maintains the list of warnings for the status page. The checks
+/// never throw, because a failed check must not stop the silo.
 /// </remarks>
 /// <param name="folders">The folders that the silo writes to.</param>
 /// <param name="certificate">The server certificate, or null if there is none.</param>
@@ -23,7 +23,10 @@ internal sealed class SiloWarningChecks(
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
-    /// <summary>A longer wait suggests that the waiter was abandoned or the holder is hung.</summary>
+    /// <summary>
+    /// The lock wait time at which a warning is reported. Such a long wait suggests that the waiting request was
+    /// abandoned or that the lock holder is hung.
+    /// </summary>
     private static readonly TimeSpan LongWait = TimeSpan.FromMinutes(15);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -46,8 +49,8 @@ internal sealed class SiloWarningChecks(
     public BackupSchedule? Backups { get; set; }
 
     /// <summary>
-    /// The folder of a private database that lies outside the other folders, or null if there is none or it is not
-    /// known yet.
+    /// The folder of the silo's private PostgreSQL server, if it is outside the other monitored folders. Null if there
+    /// is no such folder or it is not known yet.
     /// </summary>
     public string? DatabaseFolder { get; set; }
 
@@ -62,8 +65,8 @@ internal sealed class SiloWarningChecks(
     public void Start() => _running = Task.Run(RunAsync);
 
     /// <summary>
-    /// Triggers a check as soon as the silo is serving, so that the operator sees warnings about the groups right after
-    /// startup.
+    /// Signals that the silo has started serving. This triggers an immediate check, so that the operator sees warnings
+    /// about the Raft groups right after startup.
     /// </summary>
     public void Serves() => _serves.TrySetResult();
 
@@ -81,7 +84,9 @@ internal sealed class SiloWarningChecks(
         Check();
     }
 
-    /// <summary>Runs all checks except the permission check, which queries the group. Calls must not overlap.</summary>
+    /// <summary>
+    /// Runs all checks except the access policy check, which has to query the Raft group. Calls must not overlap.
+    /// </summary>
     internal void Check()
     {
         List<SiloWarning> found = [];
@@ -91,7 +96,7 @@ internal sealed class SiloWarningChecks(
             CheckDisk(database, found);
         CheckCertificate(found);
         if (_mayAllAdminister)
-            found.Add(Warning("AllAdminister", "No access policy is enabled, so every admitted caller can administer the cluster."));
+            found.Add(Warning("AllAdminister", "No access policy is enabled, so every authenticated caller can administer the cluster."));
         CheckSecretKeys(found);
         CheckHoldBack(found);
         CheckClocks(found);
@@ -157,7 +162,7 @@ internal sealed class SiloWarningChecks(
         {
             found.Add(Warning(
                 "GrantsHeldBack",
-                $"The cluster was restored and grants no locks until {ends:u}, because former holders may still be running. If all of them have stopped, run coordctl end-hold-back to end the grace period."));
+                $"The cluster was restored and grants no locks until {ends:u}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run coordctl end-hold-back to end this grace period."));
             if (!_isHeldBack)
                 logger.GrantsHeldBack(ends);
         }
@@ -242,8 +247,8 @@ internal sealed class SiloWarningChecks(
         }
     }
 
-    // Check only the groups that this silo leads. The warnings omit resource names, which a reader of the status may
-    // not be allowed to see.
+    // Check only the groups that this silo leads. The warnings omit lock names, because a caller that can read the
+    // server status may not have permission to see those names.
     private void CheckWaits(List<SiloWarning> found)
     {
         foreach ((int group, LongWaits waits) in Host?.FindLongWaits() ?? [])
@@ -277,7 +282,8 @@ internal sealed class SiloWarningChecks(
 
     private static SiloWarning Warning(string code, string detail) => new() { Code = code, Detail = detail };
 
-    // The health check of each database has already logged these problems.
+    // These problems are only added to the warnings and are not logged here, because the database health check has
+    // already logged them.
     private void CheckDatabase(List<SiloWarning> found)
     {
         if (Host?.DatabaseHealth is not { } health)

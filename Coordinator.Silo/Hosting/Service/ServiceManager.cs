@@ -7,17 +7,20 @@ namespace Coordinator.Silo.Hosting;
 /// Notifies systemd, or any service manager that sets NOTIFY_SOCKET, when the silo is ready and when it stops.
 /// </summary>
 /// <remarks>
-/// A failed notification does not affect the silo. The manager is never kept waiting for other machines, because the
-/// local boot may depend on this service.
+/// A failed notification does not affect the silo. If startup is still waiting for other machines after
+/// <see cref="StartMax"/>, readiness is reported anyway, because this machine's boot may be waiting for the service.
 /// </remarks>
 internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, TimeProvider time)
 {
-    /// <summary>Longer than any startup that does not wait for other silos or a database.</summary>
+    /// <summary>
+    /// The time after which readiness is reported even if startup has not finished. Startup takes this long only when
+    /// it waits for other silos or a database.
+    /// </summary>
     internal static readonly TimeSpan StartMax = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Reports readiness when the silo has started or after <see cref="StartMax"/>, whichever is first. Completes with
-    /// <paramref name="starting"/>.
+    /// Reports readiness to the service manager when the silo has started or after <see cref="StartMax"/>, whichever is
+    /// first. The returned task completes when <paramref name="starting"/> completes.
     /// </summary>
     public async Task FollowAsync(Task starting)
     {

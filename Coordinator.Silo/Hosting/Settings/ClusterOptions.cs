@@ -2,7 +2,10 @@ using System.Net;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>The options of the cluster host. This silo is always one of <see cref="Silos"/>.</summary>
+/// <summary>
+/// The options for running as one of a fixed list of silos (Coordinator:Host is Cluster). <see cref="Silos"/> always
+/// includes this silo.
+/// </summary>
 internal sealed record ClusterOptions
 {
     public required string Name { get; init; }
@@ -14,11 +17,14 @@ internal sealed record ClusterOptions
     public string? SecretPath { get; init; }
 
     /// <summary>
-    /// An old or new secret that other silos may use during rotation. Empty if no second secret is accepted.
+    /// A second cluster secret that this silo accepts from other silos while the secret is being rotated. Empty if no
+    /// second secret is accepted.
     /// </summary>
     public ClusterSecret AcceptedSecret { get; init; }
 
-    /// <inheritdoc cref="SecretPath"/>
+    /// <summary>
+    /// The file that contains the second accepted secret, or null if that secret was specified directly or is not set.
+    /// </summary>
     public string? AcceptedSecretPath { get; init; }
 
     public required string SiloId { get; init; }
@@ -37,11 +43,13 @@ internal sealed record ClusterOptions
     /// <summary>All silos of the cluster, including this silo.</summary>
     public required IReadOnlyList<ClusterSilo> Silos { get; init; }
 
-    /// <summary>The delay after which lost peers are replaced automatically, or null to never replace them.</summary>
+    /// <summary>
+    /// The delay after which a lost Raft peer is replaced automatically, or null if automatic replacement is disabled.
+    /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 }
 
 /// <summary>A configured silo of the cluster.</summary>
-/// <param name="Link">The ws or wss address for other silos.</param>
-/// <param name="Url">The address for clients.</param>
+/// <param name="Link">The ws or wss address at which other silos connect to this silo.</param>
+/// <param name="Url">The address at which clients connect to this silo.</param>
 internal sealed record ClusterSilo(string Id, Uri Link, Uri Url);

@@ -14,7 +14,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     private const string ListenAllowed = "ws://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all)";
     private const int SilosMax = 9;
 
-    /// <summary>Reads the cluster options. Returns null if the host is not the cluster host.</summary>
+    /// <summary>Reads the cluster options. Returns null if Coordinator:Host is not Cluster.</summary>
     public ClusterOptions? Read(HostKind host)
     {
         bool isCluster = host == HostKind.Cluster;
@@ -23,8 +23,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (silos.All(silo => silo.Id != siloId))
             siloId = settings.OptionalText("Cluster:SiloId");
         ClusterSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
-        // A silo listens on its Link address by default. LinkListen overrides that, for example behind a DNS name or a
-        // port mapping.
+        // By default, a silo listens for other silos on the address in its Link setting. LinkListen overrides that
+        // address, which is needed when Link is a DNS name or a mapped port.
         IPEndPoint? listen = settings.OptionalText("Cluster:LinkListen") is { } text
             ? ParseListen(text)
             : own is null ? new IPEndPoint(IPAddress.Loopback, 0) : ParseListen(own.Link.GetLeftPart(UriPartial.Authority));
@@ -96,10 +96,11 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         return silos;
     }
 
-    // Messages never include the secret.
+    // The error messages of this method must never include the secret.
     private ClusterSecret ReadSecret(string name, string called, bool isNeeded)
     {
-        // Read the value verbatim, because other silos may run an earlier version that does so.
+        // Read the secret verbatim, without trimming. Other silos may run an earlier version that reads it verbatim,
+        // and the secrets must match.
         string? text = settings.ExactText($"Cluster:{name}");
         string? file = settings.Path($"Cluster:{name}File");
         ClusterSecret secret = ClusterSecret.Of(text ?? "");

@@ -5,10 +5,11 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>The shared secret of a cluster's silos.</summary>
 /// <param name="Text">
-/// The secret as UTF-8 text, which all versions compare. Invalid bytes are replaced with U+FFFD.
+/// The secret as UTF-8 text, with invalid bytes replaced by U+FFFD. Every version of the server compares this form.
 /// </param>
 /// <param name="Exact">
-/// The original bytes if any were invalid, so that different secrets do not compare equal. Otherwise empty.
+/// The original bytes if the secret is not valid UTF-8, otherwise empty. They distinguish secrets that differ only in
+/// invalid bytes.
 /// </param>
 internal readonly record struct ClusterSecret(ReadOnlyMemory<byte> Text, ReadOnlyMemory<byte> Exact)
 {

@@ -19,7 +19,9 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>The TLS certificate for client connections, or null to serve without TLS.</summary>
     public required CertificateOptions? Certificate { get; init; }
 
-    /// <summary>Whether to serve other machines even without authentication or encryption.</summary>
+    /// <summary>
+    /// Whether the silo is allowed to accept connections from other machines without authentication or encryption.
+    /// </summary>
     public required bool AllowInsecure { get; init; }
 
     /// <summary>Whether anonymous requests are rejected, except for health checks.</summary>
@@ -33,7 +35,10 @@ internal sealed record CoordinatorOptions : StorageOptions
 
     public required IReadOnlyList<string> SecretPrefixes { get; init; }
 
-    /// <summary>The prefixes of settings that application instances validate before a change.</summary>
+    /// <summary>
+    /// The prefixes of configuration keys whose changes must first be validated by the application instances that use
+    /// them.
+    /// </summary>
     public required IReadOnlyList<string> CheckedPrefixes { get; init; }
 
     /// <summary>The request rate limit per identity or address, or 0 for no limit.</summary>
@@ -46,18 +51,21 @@ internal sealed record CoordinatorOptions : StorageOptions
     public string? OperatorToken { get; init; }
 
     /// <summary>
-    /// The operator token file, which must exist. If null, the file in the data folder is used and is created at the
-    /// first start.
+    /// The path of the operator token file, which must exist. If null, the silo uses a file in the data folder and
+    /// creates that file at the first start.
     /// </summary>
     public string? OperatorTokenPath { get; init; }
 
-    /// <summary>The host names that requests can use, in addition to loopback and the silo's own address.</summary>
+    /// <summary>
+    /// The host names that are accepted in the Host header of a request, in addition to loopback and the silo's own
+    /// address.
+    /// </summary>
     public required IReadOnlyList<string> AllowedHosts { get; init; }
 
     /// <summary>The origins, in addition to the silo's own, that are allowed to call the silo from a browser.</summary>
     public required IReadOnlyList<string> AllowedOrigins { get; init; }
 
-    /// <summary>The options of the cluster host, or null for other hosts.</summary>
+    /// <summary>The options that apply when Coordinator:Host is Cluster, or null for any other host.</summary>
     public required ClusterOptions? Cluster { get; init; }
 
     /// <summary>The backup to restore, or null if a new cluster starts empty.</summary>
@@ -66,44 +74,46 @@ internal sealed record CoordinatorOptions : StorageOptions
     /// <summary>The options for automatic backups, or null if they are disabled.</summary>
     public BackupOptions? Backup { get; init; }
 
-    /// <summary>The options of the Orleans host, or null for other hosts.</summary>
+    /// <summary>The options that apply when Coordinator:Host is Orleans, or null for any other host.</summary>
     public required OrleansOptions? Orleans { get; init; }
 
     /// <summary>
-    /// The number of groups, which is fixed at the cluster's first start and must be the same on all silos. Names are
-    /// assigned to groups by namespace.
+    /// The number of Raft groups. It is fixed at the cluster's first start and must be the same on all silos. Locks and
+    /// configuration keys are assigned to groups by their namespace.
     /// </summary>
     public required int Groups { get; init; }
 
-    /// <summary>The number of peers per group in the embedded host.</summary>
+    /// <summary>The number of peers per Raft group in the embedded host, which runs all peers in one process.</summary>
     public required int Peers { get; init; }
 
     /// <summary>
-    /// A follower starts an election after it has not heard from the leader for one to two times this duration.
+    /// The Raft election timeout. A follower starts an election when it has not heard from the leader for between one
+    /// and two times this duration.
     /// </summary>
     public required TimeSpan ElectionTimeout { get; init; }
 
     /// <summary>The interval between the heartbeats of an idle leader.</summary>
     public required TimeSpan HeartbeatInterval { get; init; }
 
-    /// <summary>The number of log entries after which the peers compare their states.</summary>
+    /// <summary>The number of log entries after which the peers compare hashes of their states.</summary>
     public required int StateCheckEntries { get; init; }
 
     /// <summary>
-    /// Whether to accept the database as it is, even if it appears to have been rolled back. Intended for a single
-    /// start.
+    /// Whether to accept the database as it is, even if it appears to have been rolled back. Set this option for one
+    /// start only.
     /// </summary>
     public required bool TrustStorage { get; init; }
 
     /// <summary>
-    /// Descriptions of settings that have no effect, with suggested corrections. A new cluster is not created while
-    /// there are any.
+    /// Descriptions of configured settings that have no effect, such as misspelled ones, with suggested corrections.
+    /// The silo does not create a new cluster unless this list is empty.
     /// </summary>
     public IReadOnlyList<string> Unused { get; init; } = [];
 
     /// <summary>
-    /// The warning to log if the Orleans ports are open to other machines without <see cref="AllowInsecure"/>, or null
-    /// if they are not. A new cluster uses <see cref="AutomaticKeys"/> instead.
+    /// The warning to log when other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/>
+    /// is not set, or null if there is nothing to warn about. A new cluster protects the ports with
+    /// <see cref="AutomaticKeys"/> instead of logging the warning.
     /// </summary>
     public string? OpenPortWarning { get; init; }
 

@@ -6,8 +6,9 @@ using Coordinator.Server.Hosts;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Rejects the creation of a cluster while some settings have no effect, because a cluster keeps its initial settings.
-/// An existing cluster starts with a warning.
+/// Prevents the creation of a new cluster while some configured settings have no effect, for example because they are
+/// misspelled. Some settings cannot be changed after a cluster is created. An existing cluster starts anyway and logs a
+/// warning.
 /// </summary>
 internal static class FoundingCheck
 {

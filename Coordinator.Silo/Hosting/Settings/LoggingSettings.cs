@@ -13,8 +13,12 @@ internal static class LoggingSettings
     private static readonly string[] Formatters =
         [ConsoleFormatterNames.Simple, ConsoleFormatterNames.Json, ConsoleFormatterNames.Systemd];
 
-    /// <summary>Returns the section in the form that the logging framework expects.</summary>
-    /// <param name="settings">Collects the problems, or null if they were already reported.</param>
+    /// <summary>
+    /// Returns the Logging section, with log level aliases replaced by the names that the logging framework expects.
+    /// </summary>
+    /// <param name="settings">
+    /// The reader that collects configuration errors, or null if the errors were already reported.
+    /// </param>
     public static IConfigurationSection Read(IConfiguration configuration, SettingReader? settings = null)
     {
         Dictionary<string, string?> read = new(StringComparer.OrdinalIgnoreCase);

@@ -14,8 +14,8 @@ using Coordinator.Silo.Orleans;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Builds the options from the configuration, or reports all problems at once. Each problem names the option, its value
-/// and the allowed values. An unknown key is also a problem, because it is most likely misspelled.
+/// Builds the silo's options from the configuration, or reports all configuration errors at once. Each error names the
+/// option, its value and the allowed values. An unknown key is also an error, because it is most likely misspelled.
 /// </summary>
 internal static class OptionsReader
 {
@@ -43,7 +43,10 @@ internal static class OptionsReader
             };
     }
 
-    /// <summary>Returns the names of all options. A list is represented by its first element.</summary>
+    /// <summary>
+    /// Returns the configuration keys of all options. A list option is represented by the key of its first element,
+    /// such as "AllowedHosts:0".
+    /// </summary>
     internal static IReadOnlyCollection<string> Names()
     {
         string[] lists = ["AllowedHosts:0", "AllowedOrigins:0", "Orleans:CertificateNames:0", "Orleans:Databases:0", "Cluster:Silos:0:Id"];
@@ -112,7 +115,8 @@ internal static class OptionsReader
     /// address's scheme.
     /// </summary>
     /// <param name="sharedFolder">
-    /// The folder that all silos on this machine share, so that they trust the same generated authority.
+    /// The folder that all silos on this machine share. A generated certificate is stored there, so that the silos
+    /// trust the same certificate authority.
     /// </param>
     private static CertificateOptions? ReadCertificate(SettingReader settings, string sharedFolder)
     {

@@ -7,12 +7,12 @@ using Microsoft.Extensions.Configuration.Json;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Finds settings that were meant for this program but are never read: in a misspelled section, outside the section, or
-/// with one underscore instead of two.
+/// Finds settings that were meant for this program but are never read. Examples are a setting in a misspelled section,
+/// a setting outside the Coordinator section, and an environment variable with one underscore instead of two.
 /// </summary>
 /// <remarks>
-/// Only names that match an option are reported, because files and environments are shared with other programs. For
-/// example, Kubernetes sets COORDINATOR_PORT for a service of that name.
+/// Only names that resemble an option are reported, because configuration files and environment variables are shared
+/// with other programs. For example, Kubernetes sets COORDINATOR_PORT for a service named "coordinator".
 /// </remarks>
 internal sealed partial class UnusedSettings
 {
@@ -38,9 +38,10 @@ internal sealed partial class UnusedSettings
     }
 
     /// <summary>Finds the unused settings.</summary>
-    /// <param name="options">The names of all options, relative to the section.</param>
+    /// <param name="options">The names of all options, relative to the Coordinator section.</param>
     /// <returns>
-    /// One line per setting, with its location and the probably intended name. Values are never included.
+    /// One line per unused setting, with its location and the name that was probably intended. Values are never
+    /// included.
     /// </returns>
     public static IReadOnlyList<string> Find(IConfigurationRoot configuration, IEnumerable<string> options)
     {
@@ -100,7 +101,8 @@ internal sealed partial class UnusedSettings
         if (isEnvironment)
             return null;
 
-        // The section is missing, or its name has a prefix or suffix.
+        // Check whether the setting is outside the Coordinator section, or in a section whose name only contains
+        // "Coordinator".
         int at = Array.FindIndex(parts, part => part.Contains(Section, StringComparison.OrdinalIgnoreCase));
         return _options.GetValueOrDefault(at < 0 ? letters : Letters(string.Concat(parts[(at + 1)..])));
     }
@@ -115,11 +117,12 @@ internal sealed partial class UnusedSettings
         value.Length == 0
         || SiloConfiguration.IsSet(_configuration, meant)
         || _configuration[meant] == value
-        // The default appsettings.json of ASP.NET Core has this at the top level.
+        // Ignore "AllowedHosts": "*", which the default appsettings.json of ASP.NET Core has at the top level.
         || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
         || (isEnvironment
             && (AddressOfService().IsMatch(value)
-                // The variable is meant for a client.
+                // A host variable whose value is not a HostKind is probably a server address that is meant for a
+                // client.
                 || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _))));
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);

@@ -53,7 +53,8 @@ internal static class CertificateFile
         X509Certificate2Collection others = [];
         others.ImportFromPem(certificates);
         others.RemoveAt(0);
-        // Windows cannot use an ephemeral key for TLS, so round-trip it through PKCS #12.
+        // Windows cannot use an in-memory (ephemeral) private key for TLS, so export the certificate to PKCS #12 and
+        // load it again.
         X509Certificate2 own = X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), password: null);
         return Context(own, others);
     }
@@ -89,7 +90,10 @@ internal sealed record CertificateContent(byte[] File, byte[]? Key)
         }
     }
 
-    /// <summary>Returns a hash that identifies the contents without revealing the key.</summary>
+    /// <summary>
+    /// Returns a hash of the certificate and key files, which is used to detect changes and does not reveal the private
+    /// key.
+    /// </summary>
     public string Hash() => Convert.ToHexString(SHA256.HashData([.. SHA256.HashData(File), .. SHA256.HashData(Key ?? [])]));
 }
 

@@ -10,12 +10,14 @@ internal sealed record CertificateOptions(string File, string? Key, string? Pass
     public bool AcceptsPlaintext { get; init; }
 
     /// <summary>
-    /// The PEM file of the authority that signs client certificates, or null to disable client certificate
+    /// The PEM file of the certificate authority that signs client certificates, or null to disable client certificate
     /// authentication.
     /// </summary>
     public string? ClientAuthority { get; init; }
 
-    /// <summary>Whether the silo generates the certificate and its authority if they do not exist.</summary>
+    /// <summary>
+    /// Whether the silo generates the certificate and a certificate authority for it if they do not exist.
+    /// </summary>
     public bool IsCreated { get; init; }
 
     // The generated ToString of a record would print the password.

@@ -7,10 +7,14 @@ using Coordinator.Server.Access;
 
 namespace Coordinator.Silo.Hosting;
 
-/// <summary>Manages the certificate that a silo generates for itself from an authority in its data folder.</summary>
+/// <summary>
+/// Manages the TLS certificate that a silo generates for itself. The certificate is signed by a certificate authority
+/// in the silo's data folder.
+/// </summary>
 /// <remarks>
-/// The authority is kept, so that clients continue to trust the silo. Its key is stored in the same folder, whose
-/// readers already have the operator token.
+/// The authority is reused when the certificate is renewed, so that clients continue to trust the silo. The authority's
+/// private key is stored in the data folder too. This is safe because a user who can read that folder already has the
+/// operator token.
 /// </remarks>
 internal static class OwnCertificate
 {
@@ -37,8 +41,8 @@ internal static class OwnCertificate
     }
 
     /// <summary>
-    /// Renews the certificate at run time, well before it expires. The names stay the same, because other silos on this
-    /// machine may share it.
+    /// Renews a generated certificate while the silo runs, well before the certificate expires. The host names in it
+    /// stay the same, because other silos on this machine may share the certificate.
     /// </summary>
     /// <exception cref="StartupException">The certificate cannot be generated.</exception>
     public static void Renew(CertificateOptions options, X509Certificate2 shown, DateTimeOffset now)
@@ -70,8 +74,8 @@ internal static class OwnCertificate
     }
 
     /// <summary>
-    /// Returns whether the certificate needs no renewal. A renewed certificate cannot be valid earlier or longer than
-    /// its authority.
+    /// Returns true if the certificate does not need to be renewed. Renewal is also skipped when it would not help,
+    /// because a certificate's validity period cannot extend beyond that of its certificate authority.
     /// </summary>
     private static bool IsCurrent(X509Certificate2 certificate, string signer, DateTimeOffset now)
     {

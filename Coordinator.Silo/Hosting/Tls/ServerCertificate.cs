@@ -9,9 +9,9 @@ namespace Coordinator.Silo.Hosting;
 /// The server certificate, which is reloaded when the contents of its files change, so that renewal needs no restart.
 /// </summary>
 /// <remarks>
-/// File times are unreliable, because a secret mounted by Kubernetes is a link whose time does not change with its
-/// target. A certificate is always available, because invalid or partially written files are ignored. This type is
-/// thread-safe.
+/// Changes are detected by content and not by modification time, because Kubernetes mounts a secret as a symbolic link
+/// whose time does not change with its target. Invalid or partially written files are ignored, and the previous
+/// certificate stays in use. This type is thread-safe.
 /// </remarks>
 internal sealed class ServerCertificate
 {
@@ -69,7 +69,7 @@ internal sealed class ServerCertificate
 
     public bool IsEndingSoon => Left <= EndsSoon;
 
-    /// <summary>Renews the certificate if the silo generated it and it is due. Calls must not overlap.</summary>
+    /// <summary>Renews the certificate if the silo generated it and it expires soon. Calls must not overlap.</summary>
     public void Renew()
     {
         if (_notRenewedAt is { } failed && _time.GetElapsedTime(failed) < WarnAgain)
@@ -86,7 +86,8 @@ internal sealed class ServerCertificate
     }
 
     /// <summary>
-    /// Logs a daily warning while the certificate is close to expiring, because a silo can outlive its certificate.
+    /// Logs a daily warning while the certificate is close to expiring. A warning at startup is not enough, because a
+    /// silo can run for longer than its certificate is valid.
     /// </summary>
     public void Remind()
     {
@@ -123,8 +124,8 @@ internal sealed class ServerCertificate
     }
 
     /// <summary>
-    /// Logs invalid contents once, and only when they are seen twice, because the certificate may be replaced before
-    /// its key.
+    /// Logs once that the certificate files are invalid. The error is logged only when two consecutive checks see the
+    /// same contents, because the files are briefly inconsistent if the certificate is replaced before its key.
     /// </summary>
     private void Refuse(string seen, string message)
     {

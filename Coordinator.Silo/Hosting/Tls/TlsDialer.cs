@@ -7,10 +7,13 @@ namespace Coordinator.Silo.Hosting;
 /// <summary>Configures which certificates a silo trusts when it connects to another silo.</summary>
 internal static class TlsDialer
 {
-    /// <summary>Trusts an authority for one connection. The next connection reads the file again.</summary>
-    /// <param name="authority">The PEM file that replaces the system trust store.</param>
+    /// <summary>
+    /// Configures the handler to trust only the given certificate authority. The file is read again for each new
+    /// connection.
+    /// </summary>
+    /// <param name="authority">The authority's PEM file, which is used instead of the system trust store.</param>
     /// <exception cref="IOException">
-    /// The file cannot be read or contains no certificate. Only this connection fails.
+    /// The file cannot be read or contains no certificate. Only the current connection fails.
     /// </exception>
     public static void Trust(SocketsHttpHandler dialer, string authority)
     {

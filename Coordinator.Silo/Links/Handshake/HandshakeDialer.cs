@@ -10,7 +10,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The closed set of outcomes of a connection attempt.</summary>
+/// <summary>The outcome of an attempt to connect to another silo. The nested records are the only cases.</summary>
 internal abstract record DialOutcome
 {
     private DialOutcome()
@@ -18,7 +18,8 @@ internal abstract record DialOutcome
     }
 
     /// <summary>
-    /// Both sides have authenticated, and the other silo accepted. For a knock, the socket is already closed.
+    /// Both silos have authenticated, and the other silo accepted the connection. If the purpose was <c>Knock</c>,
+    /// which is a handshake that opens no link, the socket is already closed.
     /// </summary>
     internal sealed record Agreed(HandshakeResult Result) : DialOutcome;
 
@@ -30,14 +31,16 @@ internal abstract record DialOutcome
 }
 
 /// <summary>
-/// The connecting side of the handshake. It sends its proof first, to the configured address. The listener sends its
-/// proof only afterward, so that an unauthenticated caller gets no material for guessing the secret.
+/// The connecting side of the handshake between two silos. The connecting silo proves first that it knows the cluster
+/// secret, and it connects only to configured addresses. The listening silo sends its own proof only afterward, so that
+/// an unauthenticated caller gets no data for guessing the secret.
 /// </summary>
 internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 {
     private const string Path = "/v1/link";
 
-    // Shared across attempts, so that a slow DNS lookup that uses up one attempt's timeout benefits the next attempt.
+    // Resolved addresses are kept across connection attempts. If a slow DNS lookup makes one attempt time out, the next
+    // attempt can use its result.
     private readonly HostAddresses _addresses = new(peer.Address.IdnHost);
     private EndPoint? _connected;
 
@@ -69,12 +72,16 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         return outcome;
     }
 
-    /// <summary>Returns the most specific message. For a TLS failure, the outer exceptions give no details.</summary>
+    /// <summary>
+    /// Returns the most specific message of a connection failure. For a TLS failure, that is the message of the
+    /// innermost exception, because the outer exceptions give no details.
+    /// </summary>
     private static string ReasonOf(Exception e) => (e.GetBaseException() as AuthenticationException ?? e.InnerException ?? e).Message;
 
     private async Task ConnectAsync(ClientWebSocket socket, CancellationToken deadline)
     {
-        // The link sends its own pings. The system's web proxy must not be used between silos.
+        // Disable WebSocket keep-alives, because the link protocol sends its own pings. Also bypass the system's web
+        // proxy, which must not be used between silos.
         socket.Options.KeepAliveInterval = TimeSpan.Zero;
         using SocketsHttpHandler handler = new()
         {
@@ -89,7 +96,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 
     private async ValueTask<Stream> ConnectAsync(int port, CancellationToken deadline)
     {
-        // Stop waiting at the deadline, because a DNS lookup cannot be canceled.
+        // Use WaitAsync to enforce the handshake timeout, because the DNS lookup itself cannot be canceled.
         IPAddress[] addresses = await Task.Run(() => _addresses.Next(deadline), deadline).WaitAsync(deadline);
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try

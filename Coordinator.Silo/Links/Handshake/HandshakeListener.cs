@@ -6,12 +6,16 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The listening side of the handshake, except for the verdict, which <see cref="SiloLink"/> decides.
+/// The listening side of the handshake between two silos. It authenticates the connecting silo. <see cref="SiloLink"/>
+/// then decides whether to accept the connection, and that decision is called the verdict.
 /// </summary>
 internal sealed class HandshakeListener(LinkContext context)
 {
-    /// <summary>Authenticates a caller.</summary>
-    /// <returns>The result, or null if the caller was rejected. The rejection has then been sent and logged.</returns>
+    /// <summary>Authenticates the connecting silo.</summary>
+    /// <returns>
+    /// The handshake result, or null if the silo was rejected. In that case, the rejection has already been sent and
+    /// logged.
+    /// </returns>
     public async Task<HandshakeResult?> ShakeHandsAsync(HandshakeSocket socket, string remote, CancellationToken deadline)
     {
         (LinkFrame? frame, byte[] helloMessage, string? problem) = await socket.ReceiveAsync(deadline);
@@ -36,13 +40,14 @@ internal sealed class HandshakeListener(LinkContext context)
             LinkProofs accepted = proofs.With(context.Options.AcceptedSecret);
             if (!IsAccepted(accepted, proof))
                 return await RefuseAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
-            // Authenticate the verdict and the link's messages with the secret that the caller knows.
+            // The connecting silo used the second accepted secret. Use that secret to authenticate the rest of the
+            // handshake and the link's messages.
             proofs = accepted;
         }
         return new HandshakeResult(socket.Socket, hello.FromSilo, hello.Process, hello.Purpose, proofs, IsDialer: false);
     }
 
-    /// <summary>Sends the verdict to a caller that has authenticated.</summary>
+    /// <summary>Sends an authenticated silo the decision to accept or reject its connection.</summary>
     public async Task SendVerdictAsync(HandshakeResult handshake, (LinkRefusal Refusal, string Message) verdict, string remote,
         CancellationToken deadline)
     {
@@ -60,7 +65,8 @@ internal sealed class HandshakeListener(LinkContext context)
             && IsSameExactly(proofs, own.AcceptedSecret, own.ExactAcceptedSecret, given);
     }
 
-    // Silos of earlier versions send a proof only for the text form of the secret.
+    // Accept a missing ExactProof. Silos of earlier versions send a proof only for the UTF-8 text form of the secret,
+    // not for its exact bytes.
     private static bool IsSameExactly(LinkProofs proofs, ReadOnlyMemory<byte> text, ReadOnlyMemory<byte> exact, LinkProof given) =>
         given.ExactProof.IsEmpty || LinkProofs.AreSame(proofs.With(exact.IsEmpty ? text : exact).OfDialer(), given.ExactProof);
 
@@ -98,7 +104,7 @@ internal sealed class HandshakeListener(LinkContext context)
         return null;
     }
 
-    // The name is unauthenticated, so log it only if it is a configured silo.
+    // The silo id comes from an unauthenticated caller, so log it only if it is the id of a configured silo.
     private void Log(string remote, string? silo, (LinkRefusal Refusal, string Message) refusal)
     {
         string known = context.Options.Peers.Any(peer => peer.SiloId == silo) ? silo! : "(unknown)";

@@ -5,15 +5,16 @@ using Google.Protobuf;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// The checks that each side performs before any proof, to verify that both silos belong to the same cluster.
+/// The checks that each side of a handshake performs before authentication, to verify that both silos belong to the
+/// same cluster.
 /// </summary>
 internal static class HandshakeRules
 {
     private const int ClusterIdBytes = 16;
 
     /// <summary>
-    /// Returns whether <paramref name="silo"/> opens the link. The silo with the lower id does, so that only one link
-    /// is ever being opened.
+    /// Returns whether <paramref name="silo"/> is responsible for opening the link to <paramref name="other"/>. The
+    /// silo with the lower id opens the link, so that two silos never open competing links.
     /// </summary>
     public static bool OpensLink(string silo, string other) => string.CompareOrdinal(silo, other) < 0;
 
@@ -57,7 +58,8 @@ internal static class HandshakeRules
         process.Length == LinkLimits.ProcessBytes && challenge.Length == LinkLimits.ChallengeBytes
         && clusterId.Length is 0 or ClusterIdBytes;
 
-    // A silo has no cluster id before bootstrap, and bootstrap needs the links (rule 1).
+    // An empty cluster id is accepted. A silo has no cluster id until the cluster is bootstrapped, and bootstrapping
+    // needs working links (safety rule 1).
     private static string? ClusterProblem(string name, ByteString id, LinkContext context)
     {
         if (name != context.Options.ClusterName)

@@ -6,7 +6,8 @@ using Coordinator.Server.Links;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Sends and receives handshake messages, each with one small frame, until both sides have authenticated.
+/// Sends and receives WebSocket messages during the handshake, before both silos have authenticated. Each message
+/// contains one small frame.
 /// </summary>
 internal sealed class HandshakeSocket(WebSocket socket)
 {

@@ -3,8 +3,9 @@ using System.Text;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Diagnoses two secrets that differ only in formatting, such as quotes or a trailing line break. It tests the caller's
-/// proof against each variant, so nothing is revealed to a caller that does not know the secret.
+/// Detects whether two silos' cluster secrets differ only in formatting, such as quotes or a trailing line break. It
+/// tests the connecting silo's proof against formatting variants of the local secret, so nothing is revealed to a
+/// caller that does not know the secret.
 /// </summary>
 internal static class SecretDifference
 {
@@ -25,7 +26,7 @@ internal static class SecretDifference
         ("\u00EF\u00BB\u00BF", "", "a leading byte order mark"),
     ];
 
-    /// <summary>Finds the formatting difference.</summary>
+    /// <summary>Finds how the connecting silo's secret is formatted differently from the local secret.</summary>
     /// <returns>
     /// A description of each side's formatting, or null if the secrets differ in more than formatting.
     /// </returns>

@@ -18,7 +18,10 @@ internal enum ChaosFault
     AllRestarted,
 }
 
-/// <summary>Selects the faults of a run. Each kind gets a fixed share, and a seed determines the order.</summary>
+/// <summary>
+/// Selects the faults that a chaos test injects. Each kind of fault has a fixed share of the total, and a random seed
+/// determines the order.
+/// </summary>
 internal static class ChaosFaults
 {
     /// <summary>The share of each kind of fault, out of a total of 540.</summary>
@@ -39,11 +42,15 @@ internal static class ChaosFaults
     private static readonly ChaosFault[] OfLinks = [ChaosFault.CutOff, ChaosFault.SendsNothing, ChaosFault.HearsNothing];
 
     /// <summary>
-    /// The faults that the default run injects only into the cluster host, whose servers restart in half the time.
+    /// The faults that the default test run injects only into servers of the cluster host. Those servers restart twice
+    /// as fast as servers of the Orleans host.
     /// </summary>
     private static readonly ChaosFault[] OfClusterHost = [.. OfLinks, ChaosFault.EverythingKilled];
 
-    /// <summary>Returns the faults of the default run, in which each kind occurs once in one of the hosts.</summary>
+    /// <summary>
+    /// Returns the faults for the default test run. Each kind of fault occurs once, either in the cluster host or in
+    /// the Orleans host.
+    /// </summary>
     public static ChaosFault[] Everyday(bool hasLinks, Random random)
     {
         ChaosFault[] faults = hasLinks ? [.. OfClusterHost] : [.. Shares.Select(kind => kind.Fault).Except(OfClusterHost)];

@@ -5,13 +5,15 @@ using Coordinator.Tests.Linearizability;
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
-/// The client workload that runs while faults are injected, and the results that the clients received. It consists of
-/// writers whose last acknowledged value is known, configuration and lock operations with recorded histories, fenced
-/// counters and a watcher.
+/// Runs a client workload while faults are injected, and checks the results that the clients received. The workload
+/// consists of writers that track their last acknowledged value, configuration and lock operations with recorded
+/// histories, counters protected by fencing tokens, and a watch.
 /// </summary>
-/// <param name="space">The namespace of all names. Another load on the same cluster uses another namespace.</param>
+/// <param name="space">
+/// The namespace of all keys and locks. Workloads on the same cluster must use different namespaces.
+/// </param>
 /// <param name="pauseMaxMs">
-/// The maximum delay between two operations of a worker. It leaves CPU time for restarting servers.
+/// The maximum delay between two operations of a worker. The delay leaves CPU time for restarting servers.
 /// </param>
 /// <param name="holdersLeave">Whether a client occasionally shuts down while it holds a lock.</param>
 internal sealed class ChaosLoad(
@@ -67,7 +69,8 @@ internal sealed class ChaosLoad(
     }
 
     /// <summary>
-    /// Switches to a new set of keys, so that an operation with an unknown outcome does not stay in a history forever.
+    /// Switches to a new set of keys. An operation with an unknown outcome stays pending in the history of its key, and
+    /// new keys keep such operations from accumulating.
     /// </summary>
     public void NextRound() => Interlocked.Increment(ref _round);
 

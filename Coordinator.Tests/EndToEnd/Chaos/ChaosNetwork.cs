@@ -3,8 +3,8 @@ using Coordinator.Tests.Links;
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
-/// Routes each link of a running cluster through a relay, so that a server can be partitioned in one or both
-/// directions.
+/// Routes each connection between the servers of a running cluster through a relay, so that a server can be partitioned
+/// in one or both directions.
 /// </summary>
 internal sealed class ChaosNetwork : IAsyncDisposable
 {

@@ -7,10 +7,13 @@ namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
 /// Kills, partitions and pauses three servers and their databases (one PostgreSQL per peer) under a mixed load. No
-/// acknowledged write or fenced update may be lost, and client histories must be linearizable. COORDINATOR_CHAOS sets
-/// the number of faults (scripts/chaos sets it), COORDINATOR_CHAOS_SEED sets the seed, and COORDINATOR_CHAOS_HOST
-/// limits the run to one host.
+/// acknowledged write or fenced update may be lost, and client histories must be linearizable.
 /// </summary>
+/// <remarks>
+/// Environment variables configure the run. COORDINATOR_CHAOS is the number of faults and is set by scripts/chaos.
+/// COORDINATOR_CHAOS_SEED is the random seed. COORDINATOR_CHAOS_HOST limits the run to the <c>orleans</c> or
+/// <c>cluster</c> host.
+/// </remarks>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
@@ -90,8 +93,8 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Waits until all servers are ready. A server that was declared dead responds for a moment longer and then exits,
-    /// so it may need a restart.
+    /// Waits until all servers are ready. A server that Orleans has declared dead keeps responding briefly and then
+    /// exits, so this method restarts such servers.
     /// </summary>
     private async Task AwaitAllAsync(RunningCluster cluster)
     {
@@ -130,8 +133,8 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Returns the leader according to the first server that knows it, or -1 if no server knows a leader because the
-    /// cluster is still recovering.
+    /// Returns the index of the server that hosts the leader, or -1 if no server knows a leader because the cluster is
+    /// still recovering.
     /// </summary>
     private static async Task<int> LeaderAsync(RunningCluster cluster)
     {
@@ -234,7 +237,8 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Waits for the postmaster of a database, which may still be restarting after the previous fault.
+    /// Waits until the PostgreSQL postmaster of a database is running. It may still be restarting after the previous
+    /// fault.
     /// </summary>
     private static async Task<Postmaster> PostmasterAsync(RunningCluster cluster, int database)
     {
@@ -253,7 +257,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         Say(
             $"chaos, {host}: {faults} faults in {Stopwatch.GetElapsedTime(startedAt).TotalSeconds:F0} s (seed {seed}): {kinds}. "
             + (_declaredDead > 0 ? $"{_declaredDead} servers were declared dead and restarted. " : "")
-            + $"Longest time without an acknowledged write, by who was hurt: {gaps}");
+            + $"Longest time without an acknowledged write, by affected server: {gaps}");
     }
 
     /// <summary>

@@ -37,7 +37,8 @@ internal static class ProcessTree
         return children;
     }
 
-    // The state and the parent id follow the process name, which is in parentheses and can contain any character.
+    // In /proc/PID/stat, the state and the parent id follow the process name. The name is in parentheses and can
+    // contain any character, so search for the last parenthesis.
     private static int? ParentOf(string folder)
     {
         try

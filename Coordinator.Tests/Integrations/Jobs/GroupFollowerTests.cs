@@ -6,11 +6,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Tests the single watch through which an instance follows its jobs.</summary>
+/// <summary>
+/// Tests the single watch through which an application instance receives updates for all its scheduled jobs.
+/// </summary>
 public sealed class GroupFollowerTests : JobTest
 {
     [Fact]
-    public async Task A_job_update_that_arrives_before_the_put_response_is_applied()
+    public async Task A_job_update_that_arrives_before_the_response_to_the_job_registration_is_applied()
     {
         CoordinatorClient client = Cluster.CreateClient();
         GroupFollower follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobNews(NullLogger.Instance));
@@ -32,7 +34,7 @@ public sealed class GroupFollowerTests : JobTest
     }
 
     [Fact]
-    public void A_page_can_contain_only_jobs_that_the_session_has_lost()
+    public void A_batch_of_job_updates_that_lists_only_lost_jobs_is_delivered()
     {
         StreamItem item = Assert.Single(new JobStream(1).Take(new WatchPage { JobsIndex = 5, JobsLost = { "x" } }));
         Assert.Equal(["x"], ((StreamItem.Jobs)item).Lost);

@@ -4,13 +4,13 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Tests jobs whose instances or cluster are sometimes unavailable.</summary>
+/// <summary>Tests scheduled jobs when application instances or the cluster become unavailable.</summary>
 public sealed class JobFaultTests : JobTest
 {
     [Theory]
     [InlineData(LostRun.StartAgain)]
     [InlineData(LostRun.GiveUp)]
-    public async Task A_run_whose_holder_is_paused_follows_the_lost_run_policy_and_its_late_writes_are_fenced(LostRun onLostRun)
+    public async Task A_run_on_a_paused_instance_follows_the_lost_run_policy_and_its_late_writes_are_rejected(LostRun onLostRun)
     {
         TestFence store = new();
         Work.Do = Work.UntilToldAsync;
@@ -57,7 +57,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_completion_that_does_not_reach_the_cluster_in_time_is_recorded_as_a_loss()
+    public async Task A_run_whose_completion_does_not_reach_the_cluster_in_time_is_recorded_as_lost()
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, _) => done.Task;
@@ -94,7 +94,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_is_canceled_early_enough_to_leave_shutdown_time_for_itself_and_other_services()
+    public async Task At_shutdown_a_run_is_canceled_early_enough_to_stop_before_the_host_shutdown_timeout()
     {
         Work.Do = Work.UntilToldAsync;
         JobInstance one = await StartAsync("one");
@@ -162,10 +162,10 @@ public sealed class JobFaultTests : JobTest
     }
 
     /// <summary>
-    /// Log time stops during the outage, so only the leader's wall clock shows how long the outage lasted.
+    /// Log time stops while the cluster is down, so only the wall clock of the leader shows which runs were missed.
     /// </summary>
     [Fact]
-    public async Task Runs_missed_before_the_first_run_are_caught_up_after_an_outage_of_cluster_and_instances()
+    public async Task A_job_that_has_never_run_catches_up_on_missed_runs_after_the_cluster_and_all_instances_were_down()
     {
         JobInstance first = await StartAsync("first", job => job.OnMissedRuns = MissedRuns.RunAll);
         await Cluster.SkipAsync(Minute);
@@ -199,7 +199,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task Old_instances_yield_to_a_newly_deployed_schedule_and_restore_theirs_after_a_rollback()
+    public async Task Old_instances_defer_to_a_newly_deployed_schedule_and_restore_their_own_after_a_rollback()
     {
         JobInstance old = await StartAsync("old");
         await Cluster.SkipAsync(Hour);
@@ -218,7 +218,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_lost_response_does_not_lose_a_run()
+    public async Task A_run_still_executes_when_a_response_from_the_cluster_is_lost()
     {
         await StartAsync("one");
         await Cluster.SkipAsync(Hour - Minute);

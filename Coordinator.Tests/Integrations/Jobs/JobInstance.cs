@@ -23,8 +23,8 @@ internal sealed class JobInstance : IAsyncDisposable
 
     public IServiceProvider Services => _host.Services;
 
-    /// <summary>Starts an instance.</summary>
-    /// <param name="ahead">The offset of the instance's clock.</param>
+    /// <summary>Starts an application instance.</summary>
+    /// <param name="ahead">How far the instance's clock is ahead of the cluster's clock.</param>
     public static async Task<JobInstance> StartAsync(
         TestCluster cluster, string name, Action<IServiceCollection> configure, TimeSpan ahead = default, TimeSpan? ttl = null)
     {

@@ -5,8 +5,8 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// Tests the choice of the next run from the job state in the cluster. The schedule is "0 * * * *" unless stated
-/// otherwise, and all times are on the same day.
+/// Tests how an instance chooses the next run of a job from the job's state in the cluster. The schedule is hourly ("0
+/// * * * *") unless stated otherwise, and all times are on the same day.
 /// </summary>
 public sealed class JobPlanTests
 {
@@ -38,7 +38,7 @@ public sealed class JobPlanTests
     [InlineData(Overlap.Wait, MissedRuns.Skip, "03:20", "03:00", "03:20")]
     [InlineData(Overlap.Wait, MissedRuns.Skip, "03:30", null, "04:00")]
     [InlineData(Overlap.Skip, MissedRuns.RunAll, "03:20", "02:00", "03:20")]
-    // A newly started instance skips the same runs as the other instances.
+    // An instance that starts later must also skip the runs that became due during the long run.
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "03:59", null, "04:00")]
     [InlineData(Overlap.Skip, MissedRuns.RunOnce, "04:00", "04:00", "04:00")]
     public void Runs_that_became_due_during_another_run_follow_the_overlap_policy(
@@ -46,7 +46,7 @@ public sealed class JobPlanTests
         Check(Next(now, new JobView { DueAfter = At("01:00"), FreeSince = At("03:20") }, missed, overlap), due, at);
 
     [Fact]
-    public void Nothing_is_scheduled_while_the_job_is_running_paused_or_on_another_schedule()
+    public void No_run_is_planned_while_the_job_is_running_is_paused_or_has_a_different_schedule_in_the_cluster()
     {
         JobView job = new() { DueAfter = At("01:00") };
         Assert.Equal(JobStep.None, Next("04:30", job with { IsRunning = true }));
@@ -58,7 +58,8 @@ public sealed class JobPlanTests
     // The run for 01:00 failed and is to be retried at 01:40.
     [InlineData("01:30", MissedRuns.RunOnce, null, "01:40", 0)]
     [InlineData("01:40", MissedRuns.RunOnce, "01:00", "01:40", 2)]
-    // No instance performed the retry. The next run replaces it unless the policy is RunAll.
+    // No instance performed the retry before the next run became due. The next run replaces the retry unless the policy
+    // is RunAll.
     [InlineData("02:00", MissedRuns.RunOnce, "02:00", "02:00", 1)]
     [InlineData("02:00", MissedRuns.RunAll, "01:00", "02:00", 2)]
     public void A_retry_starts_at_its_retry_time_and_before_the_next_run(string now, MissedRuns missed, string? due, string at, int attempt)
@@ -98,7 +99,7 @@ public sealed class JobPlanTests
     [Theory]
     [InlineData(MissedRuns.RunOnce, "06:00")]
     [InlineData(MissedRuns.RunAll, "04:00")]
-    public void Times_before_a_schedule_took_effect_cause_at_most_one_run(MissedRuns missed, string due)
+    public void Due_times_from_before_a_schedule_took_effect_cause_at_most_one_run(MissedRuns missed, string due)
     {
         // The schedule took effect at 04:30. The previous schedule started the last run at 01:10.
         JobView job = new() { DueAfter = At("01:10"), InForceSince = At("04:30") };
@@ -109,8 +110,8 @@ public sealed class JobPlanTests
     public void A_schedule_that_changes_overnight_continues_from_the_last_run()
     {
         JobView job = new() { DueAfter = At("02:00").AddDays(-1), InForceSince = At("01:30") };
-        // Changing 02:00 to 03:00 before it is due gives one run. Changing it to 01:00, which has passed, runs the job
-        // immediately.
+        // At 01:30, the daily time changes from 02:00. Changing it to 03:00 gives one run at 03:00. Changing it to
+        // 01:00, which has already passed, runs the job immediately.
         Check(JobPlan.Next(JobSchedule.Parse("0 3 * * *", "UTC", "x"), default, job with { DueAfter = At("00:00") }, At("01:30")), null, "03:00");
         Check(JobPlan.Next(JobSchedule.Parse("0 1 * * *", "UTC", "x"), default, job, At("01:30")), "01:00", "01:30");
     }

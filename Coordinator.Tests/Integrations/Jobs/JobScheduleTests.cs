@@ -61,7 +61,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Due_times_use_the_schedule_time_zone_and_hashed_schedules_agree_for_the_same_job_name()
+    public void Due_times_use_the_schedule_time_zone_and_H_fields_are_derived_from_the_job_name()
     {
         JobSchedule job = JobSchedule.Parse("0 2 * * *", " Europe/Berlin", "x");
         Assert.Equal(("0 2 * * * Europe/Berlin", TimeSpan.FromHours(2)), (job.Text, job.After(Time("2026-07-01 00:00Z"))!.Value.Offset));

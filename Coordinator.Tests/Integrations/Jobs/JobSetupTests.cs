@@ -85,7 +85,7 @@ public sealed class JobSetupTests : JobTest
     }
 
     [Fact]
-    public async Task A_startup_task_runs_at_every_start_on_one_instance_at_a_time_before_the_instance_serves()
+    public async Task Startup_tasks_run_on_one_instance_at_a_time_and_finish_before_the_hosted_services_start()
     {
         System.Collections.Concurrent.ConcurrentQueue<string> log = [];
         TaskCompletionSource first = new(TaskCreationOptions.RunContinuationsAsynchronously);

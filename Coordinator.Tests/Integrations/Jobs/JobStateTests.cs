@@ -5,15 +5,15 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// Tests how an instance interprets the cluster's state of an hourly job. Times are on the same day unless they have a
-/// day prefix.
+/// Tests how an instance interprets the state that the cluster reports for an hourly job. Times are on the same day
+/// unless they have a day prefix, as in "1.01:00".
 /// </summary>
 public sealed class JobStateTests
 {
     private static readonly DateTimeOffset Day = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void A_run_with_a_future_end_time_from_a_wrong_clock_does_not_block_runs_today()
+    public void A_run_that_a_wrong_clock_recorded_as_ending_tomorrow_does_not_block_runs_today()
     {
         JobState state = New();
         state.Tell(Told("01:00", Run("01:00", began: "1.01:00", ended: "1.01:05")), At("01:05"));
@@ -22,7 +22,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_job_with_a_future_start_from_a_wrong_clock_is_registered_again_until_it_is_corrected()
+    public void A_job_that_a_wrong_clock_set_to_start_tomorrow_is_registered_again_until_it_is_corrected()
     {
         JobState state = New();
         state.Putting(At("01:00"));
@@ -49,7 +49,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_replaced_schedule_that_can_be_restored_is_registered_again_until_the_put_succeeds()
+    public void An_instance_registers_its_schedule_again_when_no_instance_uses_the_schedule_that_replaced_it()
     {
         JobState state = New();
         JobInfo replaced = Told("01:00");

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// A base class with a test cluster on virtual time that starts at midnight, and instances whose job is due hourly by
-/// default.
+/// A base class for scheduled job tests. It provides a test cluster on virtual time that starts at midnight, and starts
+/// application instances whose job is due hourly by default.
 /// </summary>
 public abstract class JobTest : IAsyncLifetime
 {

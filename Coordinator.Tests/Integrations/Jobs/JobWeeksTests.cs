@@ -13,10 +13,10 @@ namespace Coordinator.Tests.Integrations.Jobs;
 /// run four jobs three times a day. Half of the jobs abandon a lost run, and half restart it.
 /// </summary>
 /// <remarks>
-/// Of every three due times, one has an instance killed during its runs and one has an instance paused. Daylight saving
-/// changes in the first night, forward for an odd seed and back for an even seed. Later, the cluster is unavailable
-/// across a due time, and a rolling deployment changes the schedule. COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12
-/// give 720 due runs.
+/// Each day, an instance is killed during the second run and an instance is paused during the third run. Daylight
+/// saving time changes in the first night, forward for an odd seed and back for an even seed. Later, the cluster is
+/// unavailable when a run is due, and a rolling deployment changes the schedule. For a longer test with 720 due runs,
+/// set COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12.
 /// </remarks>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 [Trait("Category", "Long")]
@@ -54,8 +54,8 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     /// <summary>
-    /// Runs outside the test framework's synchronization context, which every step of virtual time would otherwise have
-    /// to pass through.
+    /// The test runs on the thread pool for speed. Otherwise, every step of virtual time would be posted to the test
+    /// framework's synchronization context.
     /// </summary>
     [Fact]
     public Task Each_due_run_starts_once_or_follows_the_lost_run_policy_and_no_late_write_is_accepted() => Task.Run(RunAsync);
@@ -200,7 +200,10 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         await member.Instance!.KillAsync();
     }
 
-    /// <summary>Records what the runs of one job did, and provides the fenced store that they write to.</summary>
+    /// <summary>
+    /// Records what the runs of one job did. It also provides the store that the runs write to, which checks fencing
+    /// tokens.
+    /// </summary>
     private sealed class Ledger
     {
         private readonly Lock _gate = new();
@@ -240,7 +243,8 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
         public void Write(JobRun run)
         {
-            // Only the store decides. The run does not check whether it still holds the lock.
+            // The run deliberately does not check whether it still holds its lock. Only the store's fencing token check
+            // can reject the write.
             bool isAccepted = _store.Admits(run);
             lock (_gate)
             {

@@ -12,7 +12,7 @@ internal sealed class JobWork
 
     public IReadOnlyList<JobRun> Runs => [.. _begun.Select(one => one.Run)];
 
-    /// <summary>The instance on which each run started.</summary>
+    /// <summary>The name of the application instance on which each run started, in start order.</summary>
     public IReadOnlyList<string> Instances => [.. _begun.Select(one => one.Instance)];
 
     /// <summary>The due time of each run, in start order.</summary>

@@ -8,8 +8,8 @@ public sealed class LeaderClockTests
     private static readonly DateTimeOffset Start = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     /// <summary>
-    /// Requests a run every five minutes as an instance does, and checks the delay of each start on the leader's clock
-    /// and the number of rejections.
+    /// Simulates an instance with a skewed clock that requests a run every five minutes. Checks how late each run
+    /// starts by the leader's clock, and how often the leader rejects a request as not due yet.
     /// </summary>
     [Theory]
     [InlineData(0)]
@@ -34,19 +34,21 @@ public sealed class LeaderClockTests
             }
             TimeSpan late = own - ahead - due;
             clock.Seen(own - ahead, own);
-            // The first run has to discover the offset. An instance that is behind follows its own clock.
+            // The first run may be rejected many times, because the instance has yet to learn its clock offset. An
+            // instance whose clock is behind is never rejected, but starts each run late by that offset.
             Assert.True(refusals <= (run == 1 ? 70 : 3), $"Run {run} was rejected {refusals} times.");
             Assert.InRange(late, TimeSpan.Zero, aheadSeconds < 0 ? -ahead : TimeSpan.FromSeconds(2));
         }
     }
 
     [Fact]
-    public void The_learned_offset_is_discarded_after_a_clock_correction_or_after_some_time()
+    public void The_learned_clock_offset_is_discarded_after_a_clock_correction_or_after_some_time()
     {
         LeaderClock clock = new();
         clock.NotDueYet(Start, Start.AddMinutes(2));
         Assert.True(clock.Of(Start.AddMinutes(3)) < Start.AddMinutes(1));
-        // The instance's own clock was corrected, which the run of another instance reveals.
+        // The instance's clock has been corrected. The instance notices this from the start time of a run on another
+        // instance.
         clock.Seen(Start.AddMinutes(4), Start.AddMinutes(4));
         Assert.Equal(Start.AddMinutes(5), clock.Of(Start.AddMinutes(5)));
 

@@ -83,7 +83,7 @@ public sealed class ScheduledJobTests : JobTest
         await StartAsync("other", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(2 * Hour + 5 * Minute);
         Assert.Equal(overlap == Overlap.Stop ? 2 : 1, Work.Due.Count);
-        // An instance that starts now skips the same runs as the others.
+        // An instance that starts now must skip the same runs as the instances that were already running.
         await StartAsync("late", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(Hour);
 

@@ -148,7 +148,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_wait_ends_soon_after_its_access_token_is_revoked()
+    public async Task A_waiting_acquire_request_fails_soon_after_its_access_token_is_revoked()
     {
         bool isGood = true;
         await using HttpMemoryGateway group = new()
@@ -177,7 +177,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_denial_names_the_missing_permission_and_does_not_reveal_whether_the_name_exists()
+    public async Task A_denial_names_the_missing_permission_and_does_not_reveal_whether_the_key_exists()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         (string token, _) = await MakeTokenAsync("""{"identity": "shop-api", "groups": ["services"]}""");
@@ -203,7 +203,8 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Versions can differ after a restore from backups of different times, or after a concurrent policy write.
+    /// The policy versions of the groups can differ after a restore from backups of different times, or after a
+    /// concurrent policy write.
     /// </summary>
     [Fact]
     public async Task A_policy_reaches_all_groups_even_if_one_has_a_later_version()
@@ -291,7 +292,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
         await PutAsync("shop/a", token);
         await PutAsync("other/a", token);
         await PutAsync("other/a", token);
-        // An application that follows its settings sends this request automatically.
+        // An application that watches its settings sends this request automatically.
         Assert.Equal(HttpStatusCode.Forbidden, (await SendAsync("GET", "/v1/config?prefix=~releases/other/", token)).Status);
 
         JsonElement changes = (await SendAsync("GET", "/v1/audit", OperatorToken)).Json.GetProperty("changes");

@@ -6,8 +6,8 @@ namespace Coordinator.Tests.Silo;
 /// <summary>
 /// The roles that are allowed to perform one operation, as specified in docs/access.md. Operators are always allowed.
 /// </summary>
-/// <param name="Own">The roles that are allowed on their granted names and with their own session.</param>
-/// <param name="Others">The roles that are allowed on other names and with another identity's session.</param>
+/// <param name="Own">The roles that are allowed on the resources granted to them and with their own session.</param>
+/// <param name="Others">The roles that are allowed on other resources and with another identity's session.</param>
 internal sealed record AccessRow(string Own, string Others = "")
 {
     public const string Everybody = "nobody read write hold force observe administer overseer";
@@ -19,7 +19,8 @@ internal sealed record AccessRow(string Own, string Others = "")
 }
 
 /// <summary>
-/// The name, session and lease that one matrix cell targets, which belong to the caller or to another identity.
+/// The resource name, session and lease that one cell of the access matrix targets. They belong to the caller or to
+/// another identity.
 /// </summary>
 internal sealed record AccessTarget(string Name, long SessionId, long LeaseId)
 {
@@ -35,8 +36,8 @@ internal static class AccessMatrix
     public const string Operator = "operator";
 
     /// <summary>
-    /// Each permission has a role with only that permission on names that start with "own/". The overseer role can
-    /// observe all names.
+    /// The roles to test. Each permission has a role with only that permission on resources whose names start with
+    /// "own/". The overseer role can observe all resources.
     /// </summary>
     public static readonly string[] Roles = [.. AccessRow.Everybody.Split(' '), Operator];
 
@@ -149,7 +150,8 @@ internal static class AccessMatrix
     };
 
     /// <summary>
-    /// Returns a request body for routes whose valid input in the bad-input table targets no name or a different one.
+    /// Returns a request body for the routes whose sample input in <see cref="HttpBadInputTable"/> does not refer to
+    /// the target resource.
     /// </summary>
     public static string? BodyOf(string route, AccessTarget target, string policy) => route switch
     {

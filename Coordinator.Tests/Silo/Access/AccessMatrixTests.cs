@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests each cell of <see cref="AccessMatrix"/> over HTTP and over the wire protocol, on the caller's own names and on
-/// other names.
+/// Tests each cell of <see cref="AccessMatrix"/> over HTTP and over the wire protocol, on the caller's own resources
+/// and on other resources.
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 public sealed class AccessMatrixTests : IAsyncLifetime
@@ -128,8 +128,8 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Records a mismatch with the matrix. Another identity's session, wait or lease is reported as not found, whereas
-    /// the caller's own always exists in these cells.
+    /// Records a mismatch with the access matrix. A not-found error counts as a denial, because the caller's own
+    /// session, waiting request and lease always exist in these tests.
     /// </summary>
     private static void Compare(List<string> wrong, object what, string role, bool isOwn, AccessRow row, ErrorCode error)
     {
@@ -140,8 +140,8 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Creates a new session and lease for each cell, because many operations end their target. The session has a wait
-    /// with request ID 1.
+    /// Creates a new session and lease for each matrix cell, because many operations end their target. The session has
+    /// a waiting request with ID 1.
     /// </summary>
     private AccessTarget Prepare(string role, bool isOwn)
     {

@@ -22,7 +22,7 @@ public sealed class CheckedGatewayWatchTests
     }
 
     [Fact]
-    public async Task A_failure_in_the_silo_ends_the_watch_with_an_error_page()
+    public async Task A_failure_in_the_silo_ends_the_watch_with_an_error_response()
     {
         List<WatchPage> pages = await ReadAsync(new PagesThenFailure(pages: 2), Valid);
 

@@ -42,14 +42,16 @@ public sealed class HttpGuardTests : IAsyncLifetime
     public async Task An_unknown_host_is_rejected(string host) => (await GetAsync(host)).AssertProblem(ErrorCode.ForbiddenHost);
 
     [Theory]
-    [InlineData("1.0\r\n")] // As sent by HAProxy.
-    [InlineData("1.1\r\nHost: 10.0.0.1:7400\r\n")] // As sent by cloud load balancers.
+    [InlineData("1.0\r\n")] // HAProxy sends HTTP/1.0 health checks without a Host header.
+    // Cloud load balancers send the server's IP address as the Host header.
+    [InlineData("1.1\r\nHost: 10.0.0.1:7400\r\n")]
     [InlineData("1.1\r\nHost: \r\n")]
     public async Task Health_checks_are_served_for_any_host(string rest)
     {
         foreach (string path in new[] { "/health/live", "/health/started", "/health/ready" })
             Assert.Equal(HttpStatusCode.OK, (await _silo.SendRawAsync($"GET {path} HTTP/{rest}Connection: close\r\n\r\n")).Status);
-        // The raw request path decides, not the path that the server has normalized.
+        // Only the exact health paths are exempt. The exemption is based on the raw request path, not on the path after
+        // "../" segments have been resolved.
         foreach (string path in new[] { "/v1/status", "/v1/config/health/ready", "/v1/config/../../health/ready", "/health/ready/../../v1/status" })
             (await _silo.SendRawAsync($"GET {path} HTTP/{rest}Connection: close\r\n\r\n")).AssertProblem(ErrorCode.ForbiddenHost);
     }

@@ -7,7 +7,9 @@ using Microsoft.IdentityModel.Tokens;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests callers with a token from an identity provider whose keys are in a file.</summary>
+/// <summary>
+/// Tests callers that authenticate with a JSON Web Token from an identity provider whose signing keys are in a file.
+/// </summary>
 public sealed class JwtTests : IAsyncLifetime, IDisposable
 {
     private const string Issuer = "https://issuer.example";
@@ -104,7 +106,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Keys_are_reloaded_and_the_response_reports_when_they_cannot_be_read()
+    public async Task Signing_keys_are_reloaded_from_their_file_and_an_unreadable_file_is_reported_to_the_caller()
     {
         using var next = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         WriteKeys(next);

@@ -35,7 +35,7 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_rejection_names_the_quota_and_indicates_whether_a_retry_can_succeed()
+    public async Task A_quota_rejection_names_the_quota_and_indicates_whether_a_retry_can_succeed()
     {
         string session = await SessionAsync();
         await SendAsync("POST", "/v1/locks/a/acquire", _token, $$"""{"sessionId":"{{session}}"}""");
@@ -89,7 +89,8 @@ public sealed class QuotaHttpTests : IAsyncLifetime
             RequestTimeout = TimeSpan.FromMinutes(10),
         });
         await client.Configuration.PutAsync("shop/a", "1");
-        // The client caches released locks for a while, which must not be visible to the application.
+        // The client keeps released locks cached for a while. Those cached locks must not make a later acquire request
+        // exceed the quota.
         foreach (string name in new[] { "c", "d", "e" })
             await (await client.Locks.AcquireAsync(name, TimeSpan.FromMinutes(1))).DisposeAsync();
         await using LockHandle held = await client.Locks.AcquireAsync("a", TimeSpan.FromMinutes(1));

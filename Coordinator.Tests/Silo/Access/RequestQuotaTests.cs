@@ -34,7 +34,7 @@ public sealed class RequestQuotaTests
     }
 
     [Fact]
-    public void Every_quota_is_replenished_fully_each_second_in_steps_of_about_a_tenth()
+    public void The_rate_limit_refills_at_the_configured_rate_in_steps_of_about_a_tenth_of_a_second()
     {
         foreach (int perSecond in Enumerable.Range(1, 1000))
         {
@@ -45,7 +45,7 @@ public sealed class RequestQuotaTests
     }
 
     [Fact]
-    public async Task A_release_is_never_rejected_by_the_request_quota()
+    public async Task Releasing_a_lock_is_never_rejected_by_the_request_rate_limit()
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(1);
@@ -61,7 +61,7 @@ public sealed class RequestQuotaTests
     }
 
     [Fact]
-    public async Task An_HTTP_rejection_includes_Retry_After()
+    public async Task An_HTTP_request_that_exceeds_the_rate_limit_gets_a_Retry_After_header()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.RequestsPerSecondMax = 1);
         HttpAnswer answer;

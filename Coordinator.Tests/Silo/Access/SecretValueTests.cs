@@ -72,7 +72,7 @@ public sealed class SecretValueTests
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group);
-        // While no silo has a key, all values are stored unencrypted.
+        // While no silo has an encryption key, all values are stored unencrypted.
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/secrets/early", "visible")).Status);
         Assert.Equal("visible", (await other.SendAsync("GET", "/v1/config/secrets/early")).Text);
 
@@ -82,7 +82,8 @@ public sealed class SecretValueTests
         Assert.Contains("visible", list, StringComparison.Ordinal);
         Assert.Contains("\"secret\":true", list, StringComparison.Ordinal);
 
-        // Another silo is known to have the key, so this error makes the .NET client switch silos.
+        // Once this silo knows that another silo has the encryption key, it returns StorageUnavailable, which makes the
+        // .NET client switch to another silo.
         group.SecretKeys = () => [new SiloSecretKey("first", new SecretKey(Key.Span).Id)];
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
         HttpAnswer refused = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
@@ -93,7 +94,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task An_unreadable_secret_does_not_fail_listings_that_do_not_reveal_it()
+    public async Task A_secret_that_cannot_be_decrypted_does_not_fail_a_listing_that_hides_secret_values()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -112,7 +113,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void A_value_decrypts_only_under_its_own_name_and_a_repeated_request_gives_the_same_bytes()
+    public void Encryption_is_deterministic_for_a_request_and_bound_to_the_configuration_key()
     {
         SecretKey key = new(Key.Span);
         byte[] value = Encoding.UTF8.GetBytes("hunter2");

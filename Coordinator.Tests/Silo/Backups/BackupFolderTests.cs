@@ -58,7 +58,7 @@ public sealed class BackupFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_is_renamed_to_partial_before_it_is_deleted()
+    public async Task A_backup_folder_is_renamed_with_the_partial_suffix_before_it_is_deleted()
     {
         string old = Make(-3);
         Make(-2);

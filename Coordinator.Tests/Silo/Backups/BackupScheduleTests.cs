@@ -10,7 +10,9 @@ using Coordinator.Tests.Peers;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests scheduled backups. The clock is stopped, so each schedule checks only once.</summary>
+/// <summary>
+/// Tests scheduled backups. The test clock does not advance, so each schedule checks only once whether a backup is due.
+/// </summary>
 public sealed class BackupScheduleTests : IDisposable
 {
     private const int Made = 1050;
@@ -23,7 +25,7 @@ public sealed class BackupScheduleTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_group_without_a_local_peer_is_fetched_from_a_silo_that_has_one()
+    public async Task A_backup_downloads_the_snapshot_from_another_silo_for_a_group_that_has_no_local_peer()
     {
         await using HttpTestSilo other = await HttpTestSilo.StartAsync([new HttpMemoryGateway(), new HttpMemoryGateway(1)]);
         other.GroupAt(1).Saving = Whole;

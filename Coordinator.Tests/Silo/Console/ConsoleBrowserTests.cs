@@ -26,7 +26,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_search_leads_directly_to_the_holder_and_the_root_cause_of_the_wait()
+    public async Task Searching_for_a_lock_shows_its_holder_and_the_session_that_ultimately_blocks_it()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
@@ -64,7 +64,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Holders_that_share_a_token_are_listed_together_before_all_of_them_are_released()
+    public async Task The_release_dialog_lists_all_holders_that_share_the_selected_fencing_token()
     {
         long writer = await CreateAsync("writer");
         await AcquireAsync(writer, "report", "");
@@ -204,7 +204,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_sent_action_cannot_be_canceled_and_reports_an_unknown_outcome_without_a_response()
+    public async Task An_action_that_was_sent_cannot_be_canceled_and_shows_an_unknown_outcome_if_no_response_arrives()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -228,7 +228,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task The_console_shows_all_permitted_data_once_the_silo_can_report_the_permissions()
+    public async Task The_console_recovers_when_a_starting_server_becomes_able_to_report_the_users_permissions()
     {
         long session = await CreateAsync("worker-1");
         for (int i = 0; i < 100; i++)

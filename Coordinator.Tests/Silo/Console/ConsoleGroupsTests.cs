@@ -7,13 +7,17 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests which groups the console queries, depending on what the silo knows about each.</summary>
+/// <summary>
+/// Tests which Raft groups the console queries, depending on the status that the silo reports for each group.
+/// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the field.")]
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture<ChromiumFixture>, IAsyncLifetime
 {
-    /// <summary>The groups whose grants the page has queried. An empty string means all groups.</summary>
+    /// <summary>
+    /// The Raft groups whose locks the page has queried. An empty string stands for a query of all groups.
+    /// </summary>
     private readonly ConcurrentQueue<string> _asked = [];
 
     private HttpTestSilo _silo = null!;
@@ -53,7 +57,7 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task With_many_groups_waiters_are_queried_only_on_request()
+    public async Task With_many_groups_the_overview_queries_waiting_requests_only_when_the_user_asks_for_them()
     {
         IPage page = await OpenAsync([.. Enumerable.Range(0, 33).Select(InUse)]);
         await Expect(page.Locator("main")).ToContainTextAsync("Many groups are in use");
@@ -71,14 +75,14 @@ public sealed class ConsoleGroupsTests(ChromiumFixture chromium) : IClassFixture
     }
 
     [ChromiumFact]
-    public async Task Adding_a_peer_suggests_a_silo_without_a_peer_of_the_group()
+    public async Task The_add_peer_dialog_suggests_a_server_that_does_not_host_a_peer_of_the_group_yet()
     {
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "silo-1" })], ["silo-1", "silo-2"]);
         await AddPeerAsync(page, "Server", ["silo-2"], "silo-2");
     }
 
     [ChromiumFact]
-    public async Task Adding_a_peer_in_the_Orleans_host_suggests_a_database_without_a_peer_of_the_group()
+    public async Task In_an_Orleans_cluster_the_add_peer_dialog_suggests_a_database_that_the_group_does_not_use_yet()
     {
         object other = Group(1, new { peer = 1, state = "leader", silo = "shop-1", database = "b" });
         IPage page = await OpenAsync([Group(0, new { peer = 4, state = "learner", silo = "shop-2", database = "a" }), other], ["shop-1", "shop-2"]);

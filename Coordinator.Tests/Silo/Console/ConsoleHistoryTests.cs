@@ -79,7 +79,7 @@ public sealed class ConsoleHistoryTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task An_operator_can_edit_the_policy_and_tokens_and_a_user_with_observe_and_force_can_read_the_log()
+    public async Task An_operator_can_grant_and_revoke_a_users_access_to_the_lock_history_in_the_console()
     {
         await HoldAndForceAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/access"));

@@ -68,7 +68,7 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
     }
 
     [ChromiumFact]
-    public async Task A_job_can_be_run_paused_resumed_and_removed_once_no_instance_registers_it()
+    public async Task A_job_can_be_run_paused_resumed_and_removed_in_the_console()
     {
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs/billing%2Fnightly"));

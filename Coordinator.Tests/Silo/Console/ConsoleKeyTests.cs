@@ -23,7 +23,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_recreated_key_is_neither_overwritten_nor_deleted_without_a_conflict()
+    public async Task Saving_or_deleting_a_key_that_was_recreated_in_the_meantime_reports_a_conflict()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");
@@ -116,9 +116,9 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_rollback_is_offered_with_its_changes_regardless_of_the_number_of_keys()
+    public async Task The_rollback_dialog_previews_and_applies_a_rollback_even_if_the_keys_span_many_result_pages()
     {
-        // A listing page holds only one of these values, because two exceed 1 MiB.
+        // Each page of the key listing holds only one of these values, because two of them exceed 1 MiB.
         string large = new('x', 600_000);
         for (int i = 1; i <= 3; i++)
             await PutAsync($"logs/{i:00}", large);
@@ -150,7 +150,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_rollback_reverts_only_the_changes_that_were_shown()
+    public async Task A_rollback_shows_a_new_preview_instead_of_running_if_keys_changed_since_the_last_preview()
     {
         long revision = await PutAsync("app/size", "10");
         await PutAsync("app/size", "11");
@@ -169,7 +169,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task An_unsaved_draft_is_restored_until_it_is_saved()
+    public async Task Unsaved_edits_are_restored_when_the_user_returns_to_the_key()
     {
         await PutAsync("app/size", "10");
         IPage page = await OpenAsync("app/size");

@@ -48,7 +48,8 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
             _watches.Write(ScriptedWatches.Page(revision + 1, ScriptedWatches.Put("app/colour", revision)));
             return _group.Asked.Count(query => query.QueryCase == Query.QueryOneofCase.GetConfig) >= Reads;
         });
-        // A browser timer can fire slightly early according to this clock.
+        // Allow 490 ms instead of 500 ms per read, because a browser timer can fire slightly early as measured by
+        // Stopwatch.
         Assert.True(Stopwatch.GetElapsedTime(began) > (Reads - 1) * TimeSpan.FromMilliseconds(490));
     }
 

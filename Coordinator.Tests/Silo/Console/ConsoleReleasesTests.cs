@@ -5,7 +5,9 @@ using static Microsoft.Playwright.Assertions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests how the console shows and drops rollouts that are active for some instances.</summary>
+/// <summary>
+/// Tests how the console shows and drops settings rollouts that are active for only some application instances.
+/// </summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>

@@ -21,12 +21,13 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     [ChromiumTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task When_the_silo_fails_the_page_shows_no_healthy_status_and_links_to_the_other_silos(bool isMute)
+    public async Task When_the_silo_fails_the_page_stops_showing_Healthy_and_links_to_the_other_silos(bool isMute)
     {
         IPage page = await OpenAsync("#/");
         ILocator verdict = page.Locator(".verdict");
         await Expect(verdict).ToContainTextAsync("Healthy.");
-        // A dead process rejects connections, whereas a dead machine does not respond at all.
+        // Simulate either a crashed process, which resets connections, or a crashed machine, which does not respond at
+        // all.
         await page.RouteAsync("**/v1/**", route => isMute ? Task.CompletedTask : route.AbortAsync());
 
         await Expect(verdict).ToHaveClassAsync(Unknown());
@@ -142,7 +143,8 @@ public sealed partial class ConsoleTroubleTests(ChromiumFixture chromium) : ICla
     }
 
     /// <summary>
-    /// Serves the status of silos a and b, which each have a peer of the only group. The page is connected to a.
+    /// Mocks the status responses of a cluster with two silos, "a" and "b", that each host a peer of the only group.
+    /// The page is connected to silo "a".
     /// </summary>
     private static async Task ServeAsync(IPage page, object[]? held = null, object? warning = null, string peer2 = "follower")
     {

@@ -32,7 +32,7 @@ public sealed class CertificateTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Clients_that_trust_the_CA_are_served_and_a_renewed_certificate_is_used_without_a_restart()
+    public async Task The_silo_serves_clients_that_trust_its_CA_and_uses_a_renewed_certificate_without_a_restart()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -67,7 +67,8 @@ public sealed class CertificateTests : IDisposable
         using EventLog log = new(events);
         ServerCertificate certificate = new(new CertificateOptions(mounted.PathOf("tls.crt"), mounted.PathOf("tls.key"), null), log, time);
 
-        // Simulate the folder being swapped after its first file was read.
+        // Mount the new certificate with the old key. This simulates Kubernetes swapping the folder while the silo is
+        // between reading the two files.
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", first.KeyPem));
         time.Pass(TimeSpan.FromSeconds(1));
         Assert.Equal(first.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
@@ -134,14 +135,15 @@ public sealed class CertificateTests : IDisposable
 
         Assert.Equal("{\"status\":\"live\"}\n", await link.GetStringAsync(live));
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync(live));
-        // The certificate is trusted. The request fails only because no groups are served yet.
+        // The WebSocket client also trusts the certificate. Its request fails only because the server does not serve
+        // any Raft group yet.
         SocketDialer sockets = new(options, new DialMemory(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Assert.Throws<WebSocketException>(() => sockets.Open(new UriBuilder(live) { Scheme = "wss" }.Uri, CancellationToken.None));
         Assert.False(silent.Pending());
     }
 
     [Fact]
-    public async Task A_health_check_identifies_the_silo_by_its_current_certificate()
+    public async Task The_health_command_trusts_only_the_current_certificate_of_the_silo_also_after_a_renewal()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -223,7 +225,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_CA_of_a_folder_is_reused_and_private_keys_are_accessible_only_to_the_owner()
+    public async Task Running_the_certificates_command_again_reuses_the_CA_and_keeps_private_keys_owner_only()
     {
         await MakeAsync();
         string authority = File.ReadAllText(Authority);
@@ -281,7 +283,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_printed_commands_use_the_CA_file_next_to_the_silo_certificate()
+    public async Task The_curl_commands_in_the_ready_message_use_the_CA_file_next_to_the_silo_certificate()
     {
         await MakeAsync();
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", Silo)));

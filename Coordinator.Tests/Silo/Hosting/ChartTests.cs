@@ -30,7 +30,7 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
-    public async Task The_disruption_budget_allows_evicting_one_database_server_at_a_time_including_the_silo_database()
+    public async Task The_disruption_budget_allows_evicting_only_one_of_the_four_database_servers_at_a_time()
     {
         string[] objects = await RenderAsync(Operated);
 
@@ -40,7 +40,8 @@ public sealed partial class ChartTests
         Assert.All(servers, server =>
         {
             Assert.Contains($"\"{server}\"", budget, StringComparison.Ordinal);
-            // The silos never close their connections, so a smart shutdown would only wait for its timeout.
+            // The silos never close their database connections, so PostgreSQL's smart shutdown would only wait until
+            // its timeout.
             Assert.Contains("\n  smartShutdownTimeout: 0\n", Find(objects, "Cluster", server), StringComparison.Ordinal);
         });
     }
@@ -53,7 +54,7 @@ public sealed partial class ChartTests
         string[] objects = await RenderAsync(Operated);
         Assert.All(names, name => Assert.Contains(Policy, Find(objects, "PodDisruptionBudget", name), StringComparison.Ordinal));
 
-        // Older Kubernetes versions reject unknown fields.
+        // The eviction policy must be omitted for older Kubernetes versions, which reject unknown fields.
         string[] earlier = await RenderAsync(Operated, "--kube-version", "1.25.0");
         Assert.All(names, name => Assert.DoesNotContain("unhealthy", Find(earlier, "PodDisruptionBudget", name), StringComparison.Ordinal));
     }

@@ -65,7 +65,7 @@ public sealed class ContainerTests : IDisposable
         Assert.True(Start(("Coordinator:Listen", "http://127.0.0.1:7400")).RequireAuthentication);
         Assert.True(Start().RequireAuthentication);
 
-        // The volume also stays secure if a power failure empties the file.
+        // The volume also stays secure if a power failure empties the file that records its defaults.
         File.WriteAllText(Path.Combine(Volume, "image.defaults"), "");
         Assert.True(Start().RequireAuthentication);
     }
@@ -74,7 +74,7 @@ public sealed class ContainerTests : IDisposable
     [InlineData("127.0.0.1:7400")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true", "Coordinator:DataFolder", "")]
-    public void The_program_defaults_apply_when_an_external_database_is_configured(string listen, params string[] settings)
+    public void The_regular_defaults_apply_instead_of_the_image_defaults_when_an_external_database_is_configured(string listen, params string[] settings)
     {
         (string, string)[] given = [("ConnectionStrings:Coordinator", "Host=db;Username=coordinator;Database=coordinator"),
             .. settings.Chunk(2).Select(pair => (pair[0], pair[1].Length == 0 ? Volume : pair[1]))];
@@ -123,8 +123,8 @@ public sealed class ContainerTests : IDisposable
         OwnCertificate.EnsureFor(options, wrong);
         using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
 
-        // A new name requires a new certificate. Its validity cannot start before that of the CA, and it is reused
-        // afterward.
+        // A new host name requires a new certificate. Its validity period cannot start before that of the CA. Later
+        // starts reuse the new certificate.
         CoordinatorOptions renamed = options with { AllowedHosts = ["silo1.example"] };
         string second = Made(renamed);
         using (var certificate = X509Certificate2.CreateFromPem(second))
@@ -174,8 +174,8 @@ public sealed class ContainerTests : IDisposable
         await HealthCommand.RunAsync(["live", "--url", silo.Address.ToString()], output, CancellationToken.None);
         Assert.Contains("live", output.ToString(), StringComparison.Ordinal);
 
-        // The health check of the image uses the image's options, but the silo may have been started with different
-        // ones.
+        // The container image's health check runs with the image's default options, but the silo might have been
+        // started with other options. The check must therefore use the address that the silo recorded.
         SiloAddressFile.Write(_program, silo.Address, null);
         await HealthCommand.RunAsync(
             ["live", "--data", _program, "--listen", "https://*:8080", "--Coordinator:Certificate:Create", "true"], output, CancellationToken.None);

@@ -25,7 +25,8 @@ public sealed partial class DeploymentFilesTests
     {
         string[] names = [.. Option().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, file)))
             .Select(match => match.Groups[1].Value).Where(name => name.Length > 0)
-            // A template appends a database name after the trailing double underscore.
+            // A name that ends in a double underscore is incomplete, because a Helm template appends a database name to
+            // it. Append a placeholder instead.
             .Select(name => name.EndsWith("__", StringComparison.Ordinal) ? name + "x" : name).Distinct()];
 
         Assert.InRange(names.Length, countMin, 100);

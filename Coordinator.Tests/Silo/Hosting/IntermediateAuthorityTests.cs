@@ -30,7 +30,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     }
 
     [Fact]
-    public void The_CA_file_can_contain_the_root_or_the_intermediate_CA()
+    public void A_certificate_is_trusted_whether_the_CA_file_contains_the_root_or_the_intermediate_CA()
     {
         using SignedCertificate silo = _between.Silo();
         Assert.True(IsTrusted(_root.Pem, silo, _between));
@@ -66,7 +66,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     [InlineData(false, null, true)]
     [InlineData(false, "silo.example", true)]
     [InlineData(false, "other.example", false)]
-    public async Task Orleans_silos_that_trust_only_the_root_CA_accept_each_other_by_the_configured_names(bool isGateway, string? name, bool isLetIn)
+    public async Task Orleans_silos_that_trust_only_the_root_CA_connect_if_the_certificate_matches_a_configured_name(bool isGateway, string? name, bool isLetIn)
     {
         using SignedCertificate silo = _between.Silo("silo.example");
         string certificate = Write("silo.pem", silo.Pem + _between.Pem + silo.KeyPem);

@@ -8,7 +8,7 @@ public sealed class ReadyMessageTests
     [Theory]
     [InlineData("false", 0)]
     [InlineData("true", 4)]
-    public void The_printed_commands_include_the_operator_token_when_authentication_is_required(string asks, int times)
+    public void The_ready_message_commands_include_the_operator_token_when_authentication_is_required(string asks, int times)
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -24,7 +24,7 @@ public sealed class ReadyMessageTests
     }
 
     [Fact]
-    public void The_printed_commands_use_PowerShell_syntax_on_Windows()
+    public void The_ready_message_commands_use_PowerShell_syntax_on_Windows()
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -41,13 +41,14 @@ public sealed class ReadyMessageTests
     }
 
     /// <summary>
-    /// A silo that listens on loopback is unreachable from other machines, so the hint must say to change its address.
+    /// A silo that listens on loopback is unreachable from other machines. The ready message's hint for adding a silo
+    /// on another machine must then say to change the listen address.
     /// </summary>
     [Theory]
     [InlineData("http://127.0.0.1:7400", null, "restart this server on an address that they can reach")]
     [InlineData("http://127.0.0.1:7400", "10.0.0.1", "its own --listen address")]
     [InlineData("http://10.0.0.1:7400", null, "its own --listen address")]
-    public void The_hint_for_another_machine_works_as_printed_or_says_what_to_change(string listen, string? endpoint, string hint)
+    public void The_ready_message_says_what_to_change_before_a_silo_on_another_machine_can_join(string listen, string? endpoint, string hint)
     {
         CoordinatorOptions options = OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {

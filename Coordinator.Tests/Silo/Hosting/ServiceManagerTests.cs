@@ -15,7 +15,7 @@ public sealed class ServiceManagerTests
     private readonly TaskCompletionSource _starting = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
-    public async Task A_silo_that_waits_for_other_silos_does_not_block_the_boot()
+    public async Task A_silo_that_waits_for_other_silos_reports_ready_to_systemd_so_that_it_does_not_block_the_boot()
     {
         Manager systemd = new();
         Task following = new ServiceManager(systemd, NullLogger.Instance, new HurriedTime()).FollowAsync(_starting.Task);

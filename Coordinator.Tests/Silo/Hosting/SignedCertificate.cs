@@ -12,6 +12,7 @@ internal sealed class SignedCertificate : IDisposable
     private readonly ECDsa _key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
     private readonly X509Certificate2 _certificate;
 
+    /// <summary>Creates a certificate and its private key.</summary>
     /// <param name="signer">The issuing CA, or null for a self-signed certificate.</param>
     /// <param name="name">The name of the CA, or the host name or address of the silo.</param>
     /// <param name="serial">
@@ -35,7 +36,7 @@ internal sealed class SignedCertificate : IDisposable
         }
         if (issuers is not null)
             request.CertificateExtensions.Add(new X509AuthorityInformationAccessExtension(ocspUris: null, caIssuersUris: [issuers]));
-        // TLS validation uses the system clock.
+        // Base the validity period on the real time, because TLS validation uses the system clock.
         DateTimeOffset begins = DateTimeOffset.UtcNow.AddMinutes(-1), ends = begins.AddHours(1);
         Serial = serial ?? RandomNumberGenerator.GetBytes(8);
         _certificate = signer is null

@@ -11,7 +11,8 @@ public sealed class ConfigEventFormatterTests
     private const int PieceMax = 100 * 1024;
 
     /// <summary>
-    /// Otherwise, thousands of clients that stop reading would keep thousands of large buffers in memory.
+    /// Large values must be formatted in small chunks. Otherwise, thousands of clients that stop reading would keep
+    /// thousands of large buffers in memory.
     /// </summary>
     [Theory]
     [InlineData(true)]

@@ -43,7 +43,8 @@ internal sealed class EventReader : IDisposable
         return new EventReader(response, await response.Content.ReadAsStreamAsync());
     }
 
-    /// <returns>The next event, or null if the stream has ended. An incomplete event is discarded.</returns>
+    /// <summary>Reads the next server-sent event.</summary>
+    /// <returns>The event, or null if the stream has ended. An incomplete event is discarded.</returns>
     public async Task<StreamEvent?> NextAsync()
     {
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);

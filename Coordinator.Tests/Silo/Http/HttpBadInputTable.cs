@@ -3,7 +3,7 @@ using static Coordinator.Tests.Silo.HttpBadValues;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>The valid and invalid input for a route.</summary>
+/// <summary>The valid and invalid test input for one HTTP route.</summary>
 /// <param name="Valid">A valid JSON object, sent as the body or, if the route has no body, as the query string.</param>
 /// <param name="Fields">The fields that the route accepts.</param>
 /// <param name="Others">Complete objects that are rejected because of their combination of fields.</param>
@@ -49,7 +49,7 @@ internal static class HttpBadInputTable
         ("""{"sessionId":"7","also":[{"name":"b","kind":"semaphore","permits":3,"limit":2}]}""", ErrorCode.InvalidPermits),
         ($$"""{"sessionId":"7","also":[{{Several(Limits.ResourcesPerRequestMax)}}]}""", ErrorCode.TooManyResources));
 
-    /// <summary>The routes that send more than one request to the group.</summary>
+    /// <summary>The routes for which one HTTP request causes more than one request to the Raft group.</summary>
     public static readonly IReadOnlyList<string> AskSeveralTimes = ["POST /v1/releases", "GET /v1/instances"];
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>

@@ -7,8 +7,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Sends each route its bad input from the table, plus input that is invalid for any route. Each request must fail with
-/// an error code without reaching the group.
+/// Sends each HTTP route its invalid input from <see cref="HttpBadInputTable"/>, plus input that is invalid for any
+/// route. Each request must fail with an error code without reaching the Raft group.
 /// </summary>
 public sealed class HttpBadInputTableTests : IAsyncLifetime
 {
@@ -23,7 +23,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public void Table_lists_exactly_the_registered_routes()
+    public void Bad_input_table_lists_exactly_the_registered_routes()
     {
         HttpRouter router = HttpTestSilo.CreateRouter();
         Assert.Equal(
@@ -159,6 +159,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         .Replace("{id}", "7", StringComparison.Ordinal).Replace("{peer}", "4", StringComparison.Ordinal)
         .Replace("{token}", "5", StringComparison.Ordinal);
 
+    /// <summary>Returns a copy of a JSON object in which one field is replaced or removed.</summary>
     /// <param name="value">The field's value as JSON, or null to omit the field.</param>
     private static string With(string json, string field, string? value)
     {
@@ -170,7 +171,8 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// All query string values are text, so a value that only has the wrong JSON type can be valid in a query.
+    /// Returns whether a value that is invalid in a JSON body is valid in a query string. All query string values are
+    /// text, so a value that only has the wrong JSON type can be valid there.
     /// </summary>
     private static bool IsFineInAQuery(string value) => value is "1e0" or "7" or "1";
 

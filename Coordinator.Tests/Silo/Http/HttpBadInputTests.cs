@@ -154,7 +154,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("text/json")]
     [InlineData("application/json; charset=iso-8859-1")]
     [InlineData("nonsense")]
-    public async Task Wrong_content_type_is_rejected_with_the_header_to_add(string contentType)
+    public async Task Wrong_content_type_is_rejected_with_a_message_that_shows_the_correct_header(string contentType)
     {
         HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
         {
@@ -261,7 +261,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Every_group_error_is_returned_with_its_own_code_and_status()
+    public async Task Every_error_from_the_Raft_group_is_returned_with_its_error_code_and_a_matching_HTTP_status()
     {
         foreach (ErrorCode code in Enum.GetValues<ErrorCode>().Where(code => code != ErrorCode.Ok))
         {
@@ -290,7 +290,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Malformed_group_response_returns_Internal()
+    public async Task Malformed_response_from_the_Raft_group_is_reported_as_an_internal_error()
     {
         _silo.Group.Querying = _ => Task.FromResult(new QueryAnswer());
         (await _silo.SendAsync("GET", "/v1/config/k")).AssertProblem(ErrorCode.Internal);

@@ -32,7 +32,7 @@ internal static class HttpBadValues
 
     public static BadField Word(string name) => new(name, ErrorCode.InvalidRequest, ["\"no such word\"", "7", "null"]);
 
-    /// <summary>A number that may be 0.</summary>
+    /// <summary>Returns the invalid values for a numeric field that allows 0.</summary>
     public static BadField Amount(string name) => new(name, ErrorCode.InvalidRequest, ["\"x\"", "-1", "1.5", "true", "null"]);
 
     public static BadField Time(string name, bool required = false) => new(

@@ -5,8 +5,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests multi-resource acquires, waits, forced and requested releases, and peer management over HTTP. Checks both the
-/// command sent to the group and the response.
+/// Tests acquiring several resources at once, canceling waits, forced and requested releases, and peer management over
+/// HTTP. The tests check both the command that is sent to the Raft group and the HTTP response.
 /// </summary>
 public sealed class HttpForcedTests : IAsyncLifetime
 {
@@ -19,7 +19,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Multi_resource_acquire_returns_a_floor_for_each_resource()
+    public async Task Acquiring_several_resources_returns_a_token_floor_for_each_resource()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
 
@@ -94,7 +94,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Wait_is_canceled_unless_it_was_already_granted()
+    public async Task Cancel_wait_request_cancels_the_wait_or_reports_that_the_lock_was_already_granted()
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
         HttpAnswer granted = await PostAsync("sessions/7/cancel-wait", """{"requestId":2}""");
@@ -167,7 +167,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waits_and_event_streams_leave_a_connection_free_for_a_release()
+    public async Task Waiting_requests_and_event_streams_cannot_use_up_the_connections_needed_to_release_a_lock()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.ConnectionsMax = 4);
         ScriptedWatches watches = new(silo.Group) { Beginning = [ScriptedWatches.Page(7)] };

@@ -5,7 +5,7 @@ using Coordinator.Tests.Contracts;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests the HTTP and native interfaces of a cluster with several groups.</summary>
+/// <summary>Tests the HTTP and WebSocket interfaces of a cluster with several Raft groups.</summary>
 public sealed class HttpGroupsTests : IAsyncLifetime
 {
     private const int Groups = 3;
@@ -19,7 +19,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Request_is_routed_by_name_and_the_response_reports_the_group()
+    public async Task Request_is_routed_to_the_group_that_owns_its_key_and_the_response_reports_that_group()
     {
         for (int group = 0; group < Groups; group++)
         {
@@ -31,7 +31,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Session_is_placed_by_its_namespace_and_its_id_includes_the_group()
+    public async Task Session_is_created_in_the_group_of_its_namespace_and_its_id_includes_the_group_number()
     {
         string session = await CreateSessionAsync(2);
         Assert.Matches("^2-[1-9][0-9]*$", session);
@@ -68,7 +68,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Session_from_a_different_group_than_the_name_is_rejected_without_a_proposal()
+    public async Task Acquire_request_is_rejected_if_its_session_and_its_lock_belong_to_different_groups()
     {
         string session = await CreateSessionAsync(1);
         HttpAnswer refused = await _silo.SendAsync("POST", $"/v1/locks/{In[0]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
@@ -105,7 +105,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_with_names_from_two_groups_is_rejected()
+    public async Task Request_with_keys_or_locks_from_two_groups_is_rejected()
     {
         HttpAnswer refused = await _silo.SendAsync(
             "POST", "/v1/txn", $$"""{"then":[{"put":"{{In[0]}}/a","value":"1"},{"put":"{{In[1]}}/b","value":"2"}]}""");
@@ -118,7 +118,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Transaction_result_includes_the_group_in_the_session_id_of_a_key()
+    public async Task Session_id_of_a_key_in_a_transaction_result_includes_the_group_number()
     {
         ConfigEntry entry = new() { Key = $"{In[2]}/node", Version = 1, SessionId = 7 };
         _silo.GroupAt(2).Executing = (_, _) => Task.FromResult(new CommandAnswer
@@ -131,7 +131,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_without_a_name_must_specify_its_group()
+    public async Task Request_without_a_key_or_lock_name_must_specify_its_group()
     {
         foreach (string path in (string[])["/v1/sessions", "/v1/forced-releases"])
         {
@@ -148,7 +148,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Prefix_that_spans_groups_requires_a_group_but_a_full_namespace_does_not()
+    public async Task Listing_by_prefix_requires_a_group_unless_the_prefix_contains_a_whole_namespace()
     {
         foreach (string path in (string[])["/v1/config", "/v1/locks", "/v1/leases"])
         {
@@ -163,7 +163,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Status_lists_all_groups_and_the_silo_is_ready_only_when_all_are()
+    public async Task Server_is_ready_only_when_all_of_its_groups_are_ready()
     {
         JsonElement status = (await _silo.SendAsync("GET", "/v1/status")).Json;
         Assert.Equal([0, 1, 2], status.GetProperty("groups").EnumerateArray().Select(group => group.GetProperty("group").GetInt32()));
@@ -177,7 +177,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Status_reports_the_lowest_fault_tolerance_and_omits_it_if_any_group_is_unknown()
+    public async Task Status_reports_the_lowest_fault_tolerance_of_all_groups_or_none_if_one_is_unknown()
     {
         foreach (int group in Enumerable.Range(0, Groups))
             _silo.GroupAt(group).Survives = group == 1 ? 0 : 2;
@@ -199,7 +199,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Native_request_with_the_wrong_group_is_rejected()
+    public async Task WebSocket_request_that_specifies_the_wrong_group_is_rejected()
     {
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Assert.Equal(Groups, (await client.GreetAsync()).Groups);

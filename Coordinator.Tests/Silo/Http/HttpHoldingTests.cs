@@ -5,8 +5,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests shared locks, semaphores, elections, and leases over HTTP. Checks both the command sent to the group and the
-/// response.
+/// Tests shared locks, semaphores, elections and leases over HTTP. The tests check both the command that is sent to the
+/// Raft group and the HTTP response.
 /// </summary>
 public sealed class HttpHoldingTests : IAsyncLifetime
 {
@@ -43,7 +43,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("locks/a/acquire", """{"sessionId":7,"maxHoldSeconds":0}""")]
     [InlineData("semaphores/s/acquire", """{"sessionId":7,"limit":2,"maxHoldSeconds":0.0}""")]
     [InlineData("elections/e/campaign", """{"sessionId":7,"maxHoldSeconds":0}""")]
-    public async Task A_maximum_hold_of_zero_means_no_limit(string path, string body)
+    public async Task A_maximum_hold_time_of_zero_means_no_limit(string path, string body)
     {
         Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
 
@@ -120,7 +120,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("leases/l/renew", "{}", ErrorCode.InvalidRequest)]
     [InlineData("elections/e/acquire", """{"sessionId":7}""", ErrorCode.UnknownPath)]
     [InlineData("locks/a/proclaim", """{"sessionId":7}""", ErrorCode.UnknownPath)]
-    public async Task Invalid_request_is_rejected_without_a_proposal(string path, string body, ErrorCode expected)
+    public async Task Invalid_request_is_rejected_before_it_reaches_the_Raft_log(string path, string body, ErrorCode expected)
     {
         (await PostAsync(path, body)).AssertProblem(expected);
 

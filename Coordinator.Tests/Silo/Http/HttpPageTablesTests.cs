@@ -11,7 +11,9 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 public sealed partial class HttpPageTablesTests : IAsyncLifetime
 {
-    /// <summary>The shorthands that the page uses for groups of fields.</summary>
+    /// <summary>
+    /// The abbreviations that docs/http.md uses for sets of request fields, with the fields that they stand for.
+    /// </summary>
     private static readonly Dictionary<string, string[]> Shared = new()
     {
         ["*repeat*"] = ["requestId", "answeredBelow"],
@@ -38,7 +40,7 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
         Rows.Where(row => row.Query.Length == 0).Select(row => row.Route).Order(StringComparer.Ordinal));
 
     [Fact]
-    public void Each_field_in_the_bad_input_table_is_documented_for_its_route() => Assert.All(
+    public void Each_request_field_that_the_bad_input_tests_use_is_documented_for_its_route() => Assert.All(
         HttpBadInputTable.Routes,
         route => Assert.Empty(route.Value.Fields.Select(field => field.Name)
             .Except(Rows.Single(row => row.Route == route.Key && row.Query.Length == 0).Fields)));
@@ -66,8 +68,8 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Returns whether the route knows the field. An unknown field is rejected by name. With a known field, the request
-    /// fails because of its value or because of the dummy field that follows.
+    /// Returns whether the route recognizes the field. The request always fails, because it also contains a dummy
+    /// field. The field counts as recognized unless the error reports that field as unknown.
     /// </summary>
     private async Task<bool> TakesAsync(string route, string query, string field)
     {
@@ -76,7 +78,7 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
             .Replace("{id}", "7", StringComparison.Ordinal).Replace("{peer}", "4", StringComparison.Ordinal);
         // Start from a valid request, so that no other error is reported first.
         JsonObject fields = JsonNode.Parse(HttpBadInputTable.Routes[route].Valid)!.AsObject();
-        // This field is read only in upgrade mode.
+        // An acquire request reads acquireRequestId only when its mode is "upgrade".
         if (field == "acquireRequestId" && template.EndsWith("/acquire", StringComparison.Ordinal))
             fields["mode"] = "upgrade";
         fields[field] = 7;

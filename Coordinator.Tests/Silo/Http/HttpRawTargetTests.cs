@@ -30,7 +30,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/%2E%2Ea", "..a")]
     [InlineData("/v1/config/health/live", "health/live")]
     [InlineData("/v1/config/v1/connect", "v1/connect")]
-    public async Task A_name_is_decoded_exactly_once_from_the_raw_target(string target, string name)
+    public async Task A_key_in_the_request_path_is_percent_decoded_exactly_once(string target, string name)
     {
         HttpAnswer answer = await _silo.SendTargetAsync(target, "PUT");
         Assert.Equal(HttpStatusCode.OK, answer.Status);
@@ -65,7 +65,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/a%0Ab")]
     [InlineData("/v1/config/a%7Fb")]
     [InlineData("/v1/config/a%C2%85b")]
-    public async Task An_invalid_name_is_rejected(string target)
+    public async Task An_invalid_key_in_the_request_path_is_rejected(string target)
     {
         foreach (string method in new[] { "PUT", "GET", "DELETE" })
             (await _silo.SendTargetAsync(target, method)).AssertProblem(ErrorCode.InvalidName);
@@ -94,7 +94,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_last_segment_of_a_POST_is_the_verb_and_the_segments_before_it_are_the_name()
+    public async Task The_last_path_segment_of_a_POST_is_the_action_and_the_segments_before_it_are_the_lock_name()
     {
         string session = await _silo.CreateSessionAsync();
         foreach (string name in new[] { "acquire", "x/acquire", "a/release", "locks", "x%2Facquire" })
@@ -108,7 +108,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_absolute_target_names_the_same_resource()
+    public async Task A_request_with_an_absolute_URL_addresses_the_same_resource_as_one_with_only_a_path()
     {
         string origin = $"http://127.0.0.1:{_silo.Address.Port}";
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendTargetAsync($"{origin}/v1/config/a%2Fb", "PUT")).Status);
@@ -118,7 +118,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_absolute_target_for_another_host_is_not_served()
+    public async Task A_request_with_an_absolute_URL_for_another_host_is_rejected()
     {
         HttpAnswer answer = await _silo.SendTargetAsync("http://evil.example/v1/config/a", "PUT");
         Assert.InRange((int)answer.Status, 400, 499);
@@ -132,7 +132,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
         (await _silo.SendTargetAsync("/v1/status", method)).AssertProblem(ErrorCode.MethodNotAllowed);
 
     [Fact]
-    public async Task The_asterisk_target_is_an_unknown_path() =>
+    public async Task An_OPTIONS_request_for_the_asterisk_URL_returns_UnknownPath() =>
         (await _silo.SendTargetAsync("*", "OPTIONS")).AssertProblem(ErrorCode.UnknownPath);
 
     [Theory]
@@ -140,7 +140,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/a\0b")]
     [InlineData("/v1/config/кey")]
     [InlineData("v1/config/a")]
-    public async Task A_target_that_the_web_server_rejects_never_reaches_the_group(string target)
+    public async Task A_URL_that_the_web_server_rejects_never_reaches_the_Raft_group(string target)
     {
         HttpAnswer answer = await _silo.SendTargetAsync(Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(target)), "PUT");
         Assert.Equal(HttpStatusCode.BadRequest, answer.Status);

@@ -10,8 +10,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests requests that a real group rejects because of its state. Each gets a specific error code and leaves the state
-/// unchanged.
+/// Tests requests that a real Raft group rejects because they conflict with its current state. Each request gets a
+/// specific error code and leaves the state unchanged.
 /// </summary>
 public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
@@ -46,7 +46,7 @@ public sealed partial class HttpRefusalTests(PostgresServer server) : IClassFixt
     }
 
     [Fact]
-    public async Task Requests_that_conflict_with_sessions_or_grants_are_rejected_and_change_nothing()
+    public async Task Requests_that_conflict_with_existing_sessions_or_locks_are_rejected_and_change_nothing()
     {
         string other = await _silo.CreateSessionAsync();
         await DoneAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{_session}}"}""");

@@ -89,7 +89,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_canceled_acquire_is_never_reported_as_a_grant()
+    public async Task A_canceled_acquire_request_is_never_reported_as_granted()
     {
         CommandResult givenBack = new() { Outcome = Outcome.Cancelled, Token = 9 };
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = givenBack });
@@ -112,7 +112,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_disconnects_ends_its_wait()
+    public async Task Disconnecting_the_client_cancels_its_wait_for_a_lock()
     {
         string mine = await _silo.CreateSessionAsync(), other = await _silo.CreateSessionAsync();
         await _silo.SendAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{mine}}"}""");
@@ -242,7 +242,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         _silo.Group.Ready = false;
         (await _silo.SendAsync("GET", "/health/ready")).AssertProblem(ErrorCode.NoQuorum);
 
-        // A rolling update must wait until the silo's peers have started.
+        // The silo must not report ready until its own peers have started, so that a rolling update waits for them.
         (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
         HttpAnswer starting = await _silo.SendAsync("GET", "/health/ready");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "Starting"), (starting.Status, starting.Code));

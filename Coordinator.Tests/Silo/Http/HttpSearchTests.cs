@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests searching by part of a name, including <c>/v1/holdings</c> and <c>/v1/keys</c> on a cluster with several
+/// Tests searching by part of a name, including <c>/v1/holdings</c> and <c>/v1/keys</c> on a cluster with several Raft
 /// groups.
 /// </summary>
 public sealed class HttpSearchTests : IAsyncLifetime
@@ -82,7 +82,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
         }
     }
 
-    /// <summary>Simulates a group that has two names and returns one per page.</summary>
+    /// <summary>Simulates a Raft group that has two locks and returns one lock per page of search results.</summary>
     private static QueryAnswer Answer(int group, Query query)
     {
         string[] names = [.. new[] { $"{group}/a", $"{group}/b:c" }.Where(name => string.CompareOrdinal(name, query.FindHoldings.AfterName) > 0)];

@@ -21,7 +21,7 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_snapshot_is_sent_in_file_format_and_then_released()
+    public async Task A_snapshot_is_downloaded_in_the_snapshot_file_format_and_its_memory_is_then_released()
     {
         SavedState saved = SavedStates.Small();
         TaskCompletionSource freed = new();

@@ -21,7 +21,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_stream_sends_its_start_position_then_one_event_per_revision_and_progress_events()
+    public async Task A_watch_stream_starts_with_a_progress_event_and_then_sends_one_event_per_revision()
     {
         ConfigEvent replaced = ScriptedWatches.Put("a", 7, "new\nline");
         replaced.Previous = ScriptedWatches.Put("a", 3, "old").Entry;
@@ -84,7 +84,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_revision_that_spans_several_pages_is_sent_as_one_event()
+    public async Task A_revision_that_arrives_in_several_batches_is_sent_as_one_event()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path);
@@ -105,7 +105,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_split_revision_can_end_with_an_empty_page()
+    public async Task A_revision_that_arrives_in_several_batches_can_end_with_an_empty_batch()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -135,7 +135,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_error_inside_a_revision_ends_the_stream_without_completing_the_event()
+    public async Task An_error_in_the_middle_of_a_revision_ends_the_stream_without_completing_the_event()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -153,7 +153,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData(ErrorCode.TooManyWatches, 429)]
     [InlineData(ErrorCode.NoQuorum, 503)]
     [InlineData(ErrorCode.RolledBack, 500)]
-    public async Task An_error_before_the_first_page_is_returned_as_a_normal_error_response(ErrorCode code, int status)
+    public async Task An_error_before_the_first_watch_event_is_returned_as_a_normal_error_response(ErrorCode code, int status)
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [new WatchPage { Error = code }] };
         HttpAnswer answer = await _silo.SendAsync("GET", Path);
@@ -230,7 +230,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     [InlineData("Last-Event-ID", "")]
     [InlineData("X-Raft-Index", "x")]
     [InlineData("X-Raft-Index", "-1")]
-    public async Task An_invalid_position_header_is_rejected_with_its_name_in_the_message(string header, string value)
+    public async Task An_invalid_Last_Event_ID_or_Raft_index_header_is_rejected_with_its_name_in_the_message(string header, string value)
     {
         ScriptedWatches watches = new(_silo.Group);
         foreach (string path in new[] { Path, "/v1/elections/e?observe=true" })
@@ -292,7 +292,8 @@ public sealed class HttpWatchTests : IAsyncLifetime
 
         readers[0].Dispose();
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
-        // The slot is released shortly after the watch ends.
+        // Poll until a new stream is accepted, because the closed stream counts against the limit for a moment after
+        // its watch ends.
         using CancellationTokenSource patience = new(HttpTestSilo.Patience);
         HttpAnswer head;
         while ((head = await _silo.SendAsync("HEAD", Path)).Status == HttpStatusCode.TooManyRequests)
@@ -332,7 +333,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
 
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // Only as many pages are fetched as the connection can buffer, not all 500 MB.
+        // The server reads only as many batches of events as the connection can buffer, not all 500 MB.
         Assert.InRange(watches.Asked, 1, 100);
     }
 

@@ -15,7 +15,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests the HTTP API when it is mounted under a path of an application that has its own users and limits.
+/// Tests the HTTP API when it is mounted under a path of a host application that has its own authentication and request
+/// size limits.
 /// </summary>
 public sealed class InterfacesInApplicationTests
 {
@@ -27,7 +28,7 @@ public sealed class InterfacesInApplicationTests
     {
         await using WebApplication app = await StartAsync(_ => { });
         using HttpClient client = new() { BaseAddress = new Uri(app.Urls.Single()) };
-        // Let the rejection arrive before the body is sent.
+        // Send "Expect: 100-continue", so that the server can reject the request before the body is sent.
         client.DefaultRequestHeaders.ExpectContinue = true;
         using ByteArrayContent upload = new(new byte[5_000_000]);
         Assert.Equal("5000000", await (await client.PostAsync("/upload", upload)).Content.ReadAsStringAsync());
@@ -47,7 +48,8 @@ public sealed class InterfacesInApplicationTests
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app));
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: "crd_unknown"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, token: OperatorToken));
-        // A user whom the application has authenticated can send a token that is meant only for the application.
+        // A user whom the host application has authenticated is accepted, even if the request carries a token that only
+        // the application understands.
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera", token: "the application's own"));
     }

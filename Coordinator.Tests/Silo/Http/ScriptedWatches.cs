@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Fake watches whose pages the test writes, with one channel per watch in the order of opening. It also counts the
-/// pages that the HTTP API requests.
+/// Fake watches whose batches of events (pages) the test supplies, with one channel per watch in the order of opening.
+/// It also counts the batches that the HTTP API requests.
 /// </summary>
 internal sealed class ScriptedWatches
 {
@@ -17,10 +17,10 @@ internal sealed class ScriptedWatches
 
     public ScriptedWatches(HttpMemoryGateway group) => group.Watching = (_, abandoned) => YieldAsync(abandoned);
 
-    /// <summary>The pages that every new watch yields immediately.</summary>
+    /// <summary>The batches of events that every new watch yields immediately.</summary>
     public WatchPage[] Beginning { get; init; } = [];
 
-    /// <summary>The total number of pages requested from all watches.</summary>
+    /// <summary>The total number of event batches that were requested from all watches.</summary>
     public int Asked => Volatile.Read(ref _asked);
 
     /// <summary>The number of watches that have started and have not been disposed.</summary>
@@ -51,10 +51,14 @@ internal sealed class ScriptedWatches
     public static ConfigEvent Deleted(string key, long revision) =>
         new() { Entry = new ConfigEntry { Key = key, ModifyRevision = revision } };
 
-    /// <summary>Queues the next page of the watch with the zero-based number <paramref name="watch"/>.</summary>
+    /// <summary>
+    /// Queues the next batch of events for the watch with the zero-based number <paramref name="watch"/>.
+    /// </summary>
     public void Write(WatchPage page, int watch = 0) => _lines.ElementAt(watch).Writer.TryWrite(page);
 
-    /// <summary>Ends the watch without a final page, which a real gateway must never do.</summary>
+    /// <summary>
+    /// Ends the watch's event stream without a final error response, which a real gateway must never do.
+    /// </summary>
     public void Break(int watch = 0, Exception? failure = null) => _lines.ElementAt(watch).Writer.Complete(failure);
 
     private async IAsyncEnumerable<WatchPage> YieldAsync([EnumeratorCancellation] CancellationToken abandoned)

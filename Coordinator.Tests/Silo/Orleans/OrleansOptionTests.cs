@@ -63,7 +63,7 @@ public sealed class OrleansOptionTests
     }
 
     [Fact]
-    public async Task A_non_loopback_endpoint_with_the_default_listen_address_may_create_a_cluster()
+    public async Task A_silo_with_a_non_loopback_Orleans_endpoint_can_create_a_cluster_but_gets_a_warning()
     {
         string folder = Path.Combine(Path.GetTempPath(), $"coordinator-{Guid.NewGuid():N}");
         CoordinatorOptions options = Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1"));

@@ -65,7 +65,7 @@ public sealed class SiloPortsTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task No_other_ports_are_tried_while_the_configured_port_is_in_use(bool isSilo)
+    public async Task No_other_ports_are_tried_while_an_explicitly_configured_port_is_in_use(bool isSilo)
     {
         TcpListener stranger = new(Own, 0);
         stranger.Start();
@@ -74,7 +74,8 @@ public sealed class SiloPortsTests : IDisposable
         ports.EndTurn();
         Assert.False(ports.TryOthers());
         stranger.Dispose();
-        // A process that another test starts can briefly inherit the socket.
+        // Retry until the port is free, because a process that another test starts can briefly inherit the listening
+        // socket.
         await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Silo;
 public sealed class AnswerRoomTests
 {
     [Fact]
-    public async Task Waiters_get_capacity_in_arrival_order_and_none_passes_another()
+    public async Task Requests_get_response_buffer_capacity_in_arrival_order()
     {
         AnswerRoom room = new(10);
         using AnswerRoom.Share first = room.Open(), large = room.Open(), small = room.Open();

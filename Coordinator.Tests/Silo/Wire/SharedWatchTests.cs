@@ -10,13 +10,14 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests many watchers of one key.</summary>
+/// <summary>Tests many clients that watch the same key, which the silo serves from one shared watch.</summary>
 public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedGroup>
 {
     private const int Many = 3 * SharedWatches.WatchersMin;
 
     /// <summary>
-    /// The smaller buffer holds only a few pages, so most watchers repeatedly fall behind and rejoin.
+    /// The smaller buffer holds only a few batches of events, so most watchers repeatedly fall behind the shared watch
+    /// and rejoin it.
     /// </summary>
     [Theory]
     [InlineData(1024 * 1024)]
@@ -51,7 +52,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     }
 
     [Fact]
-    public async Task Watchers_with_one_identity_share_one_group_watch_that_ends_when_the_last_leaves()
+    public async Task Watchers_with_the_same_identity_share_one_watch_that_ends_when_the_last_watcher_leaves()
     {
         using Audience audience = new();
         Task[] following =
@@ -68,13 +69,14 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     }
 
     /// <summary>
-    /// The pages are handed to the watchers because they might be compacted before they could be requested again.
+    /// The shared watch hands these event batches to each watcher, because the history might be compacted before a
+    /// watcher could request them again.
     /// </summary>
     [Theory]
     [InlineData("an error")]
     [InlineData("more than there is room for")]
     [InlineData("a revision of two pages")]
-    public async Task Pages_that_cannot_be_queued_immediately_are_handed_to_each_watcher_to_send(string what)
+    public async Task Event_batches_that_cannot_be_queued_immediately_are_handed_to_each_watcher_to_send(string what)
     {
         WatchPage small = ScriptedWatches.Page(9, ScriptedWatches.Put("k", 8));
         WatchPage[] owed = what switch
@@ -114,7 +116,10 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         return (await served.Client.Configuration.GetAsync(key))!;
     }
 
-    /// <summary>Watchers of one key from revision 5, attached to a group whose pages the test writes.</summary>
+    /// <summary>
+    /// A set of watchers that watch one key from revision 5. The test supplies the batches of events that their group
+    /// returns.
+    /// </summary>
     private sealed class Audience : IDisposable
     {
         private readonly SharedWatches _shared;
@@ -127,8 +132,10 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
 
         public CancellationTokenSource Abandoned { get; } = new();
 
-        /// <summary>Adds a watcher and follows the shared watch.</summary>
-        /// <returns>The watcher's position when it leaves, and the pages that it must send itself.</returns>
+        /// <summary>Adds a watcher to the shared watch and waits until it leaves.</summary>
+        /// <returns>
+        /// The watcher's position when it leaves, and the batches of events that it must send itself.
+        /// </returns>
         public async Task<(Watch Next, WatchPage[] Owed)> FollowAsync(Identity who)
         {
             Watch watch = new() { Config = new WatchConfig { Key = "k", FromRevision = 5 } };

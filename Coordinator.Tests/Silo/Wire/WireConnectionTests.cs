@@ -9,7 +9,8 @@ namespace Coordinator.Tests.Silo;
 public sealed class WireConnectionTests : IAsyncLifetime
 {
     /// <summary>
-    /// The grace period that a stopping silo gives responses in progress, which can take longer on a busy machine.
+    /// How long a stopping silo waits for responses that are in progress. Tests extend this time, because responses can
+    /// take longer on a busy machine.
     /// </summary>
     internal static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
 
@@ -20,7 +21,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task A_hello_gets_a_welcome()
+    public async Task A_Hello_frame_gets_a_Welcome_frame_in_response()
     {
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         Welcome welcome = await client.GreetAsync();
@@ -109,7 +110,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_end_of_a_session_that_was_kept_alive_is_pushed_once()
+    public async Task The_client_is_notified_once_when_a_session_that_it_kept_alive_ends()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await CreateSessionAsync(client, 1);

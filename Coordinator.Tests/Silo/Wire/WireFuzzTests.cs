@@ -30,7 +30,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
         for (int i = 0; i < 1000; i++)
         {
             await client.SendMessageAsync(Damage(Message(i + 1, random), random));
-            // The response to this marker shows that the preceding message was processed.
+            // Send a keep-alive as a marker. Its response shows that the corrupted message before it was processed.
             long marker = 1_000_000_000 + i;
             await SendMarkerAsync(client, marker);
             if (await EndsByNameAsync(client, marker))
@@ -57,7 +57,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
         }
         catch (WebSocketException)
         {
-            // The connection has already been rejected, but the earlier frames can still be read.
+            // The silo has already closed the connection, but the frames that it sent before can still be read.
         }
     }
 

@@ -58,7 +58,8 @@ public sealed class WireLimitTests : IAsyncLifetime
             $"GET /v1/connect HTTP/1.1\r\nHost: 127.0.0.1:{silo.Address.Port}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
             + "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"));
         byte[] hello = new ClientFrame { Hello = new Hello { ProtocolVersion = 1 } }.ToByteArray();
-        // A raw final binary frame with a zero mask, because a client must mask its frames.
+        // Write a raw WebSocket header for a final binary frame. A client must mask its frames, so use a mask of zeros,
+        // which leaves the payload unchanged.
         await stream.WriteAsync(new byte[]
             { 0x82, (byte)(0x80 | (hello.Length + FrameLimits.HeaderBytes)), 0, 0, 0, 0, (byte)hello.Length, 0, 0, 0 });
         await stream.WriteAsync(hello);
@@ -71,7 +72,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         }
         catch (IOException)
         {
-            // A reset also counts as closed.
+            // A connection reset also counts as the silo closing the connection.
         }
         Assert.Contains("silo-1", Encoding.Latin1.GetString(received.ToArray()), StringComparison.Ordinal);
     }
@@ -163,7 +164,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waits_at_the_limit_do_not_block_releases_or_their_own_cancels()
+    public async Task Reaching_the_limit_of_waiting_requests_does_not_block_releases_or_cancellations()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -187,7 +188,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Other_requests_at_the_limit_do_not_block_a_release()
+    public async Task Reaching_the_open_request_limit_does_not_block_a_release()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -254,7 +255,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         while (answered.Count < 49)
             answered.Add((await client.ReceiveAsync())!.CorrelationId);
         Assert.Equal([3L, .. Enumerable.Range(10, 48)], answered.Order());
-        // Reads that did not fit were repeated once, not indefinitely.
+        // Each read whose response did not fit in the outgoing buffer was executed at most once more.
         Assert.InRange(silo.Group.Asked.Count, 49, 2 * 48);
     }
 
@@ -294,7 +295,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         using WireTestClient other = await _silo.ConnectAsync();
         await other.AskAsync(WireConnectionTests.Put(1, new byte[Limits.ValueBytesMax]));
         using WireTestClient client = await _silo.ConnectAsync();
-        // The client requests megabytes and reads none of them, so eventually its own sends fail.
+        // The client requests megabytes of data and reads none of it. The silo eventually disconnects it, so its sends
+        // fail.
         await Assert.ThrowsAnyAsync<Exception>(async () =>
         {
             for (int i = 1; i < 100_000; i++)

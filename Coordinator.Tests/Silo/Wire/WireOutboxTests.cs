@@ -31,7 +31,7 @@ public sealed class WireOutboxTests
     }
 
     [Fact]
-    public async Task A_small_response_passes_queued_read_responses()
+    public async Task A_small_response_overtakes_large_queued_query_responses()
     {
         using HeldSocket socket = new();
         using WireOutbox outbox = new(socket, new HttpInterfaceOptions());

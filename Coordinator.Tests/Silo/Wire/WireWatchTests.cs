@@ -13,7 +13,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Pages_arrive_in_order_with_the_watch_id_until_a_page_has_an_error()
+    public async Task Watch_event_batches_arrive_in_order_with_the_watch_id_until_an_error_ends_the_watch()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -38,7 +38,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_session_can_be_observed_like_any_other_watch()
+    public async Task A_watch_on_a_session_delivers_the_session_notifications()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -58,8 +58,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 50; i++)
         {
-            // Use a different key each time. Together with watches that are still ending, the watchers of one key could
-            // be numerous enough to share a watch.
+            // Use a different key in each iteration. Otherwise, the new watches and those that are still ending could
+            // be numerous enough for the silo to merge them into one shared watch.
             await client.SendAsync(Config(1, $"k{i}"), Config(2, $"k{i}"), Config(3, $"k{i}"));
             for (int page = 0; page < 3; page++)
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
@@ -71,7 +71,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_beyond_the_limit_is_rejected_but_requests_are_not()
+    public async Task A_watch_beyond_the_connection_limit_is_rejected_while_other_requests_still_succeed()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -158,7 +158,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_silo_stops_fetching_pages_for_a_client_that_does_not_read_and_then_disconnects_it()
+    public async Task The_silo_stops_fetching_watch_events_for_a_client_that_does_not_read_and_then_disconnects_it()
     {
         await using HttpTestSilo silo = await StartAsync(TimeSpan.FromSeconds(3));
         ScriptedWatches watches = new(silo.Group)
@@ -173,13 +173,14 @@ public sealed class WireWatchTests : IAsyncLifetime
         Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // Only the socket buffers, the 1 MiB bound and one page per watch are fetched, not 160 MB per watch.
+        // The silo fetches only enough events to fill the socket buffers and its 1 MiB send queue, plus one batch per
+        // watch. It does not fetch all 160 MB of each watch.
         Assert.InRange(watches.Asked, 1, 200);
         Assert.Equal(2, (await other.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
     [Fact]
-    public async Task A_response_passes_queued_watch_pages()
+    public async Task A_response_is_sent_ahead_of_queued_watch_events()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -188,7 +189,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
         await client.SendAsync(Config(2));
-        // Wait until progress stops, which means that all buffers are full and the outbox is at its bound.
+        // Wait until the silo stops fetching watch events, which means that the socket buffers and the silo's send
+        // queue are full.
         int asked = -1;
         for (int still = 0; still < 10 || asked < 50; still++)
         {
@@ -198,11 +200,12 @@ public sealed class WireWatchTests : IAsyncLifetime
             await Task.Delay(100);
         }
         await client.SendAsync(WireConnectionTests.KeepAlive(3, session), WireConnectionTests.Get(4));
-        // The silo has reached the following request, so the keep-alive response is queued.
+        // Wait until the silo has processed the read that follows the keep-alive. The keep-alive response is then in
+        // the send queue.
         await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
 
-        // Pages that were already sent arrive first. At most one or two messages of the megabyte in the outbox precede
-        // the response.
+        // Watch events that were already in the socket buffers arrive first. Of the 1 MiB of events in the silo's send
+        // queue, at most one or two messages may arrive before the keep-alive response.
         int pages = 0;
         while ((await client.ReceiveAsync())!.BodyCase != ServerFrame.BodyOneofCase.KeepAlive)
             pages++;
@@ -210,7 +213,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_reads_gets_every_page_of_all_its_watches()
+    public async Task A_client_that_keeps_reading_receives_all_events_of_all_its_watches()
     {
         WatchPage page = ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7, new string('x', 300_000)));
         ScriptedWatches watches = new(_silo.Group) { Beginning = [.. Enumerable.Repeat(page, 60)] };

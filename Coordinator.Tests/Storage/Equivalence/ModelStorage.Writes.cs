@@ -29,8 +29,8 @@ internal sealed partial class ModelStorage
             case ScriptStep.WritesKilled writes:
                 return Kill(writes.Sending);
             case ScriptStep.WritesOvertaken writes:
-                // The statement checks the row after locking it, so it behaves as if it had been sent after the
-                // takeover.
+                // The write statement checks the row only after locking it. It therefore behaves as if it had been sent
+                // after the takeover, so the model runs the takeover first.
                 StepResult taken = Settle(Begin(writes.Taking));
                 return Settle(Begin(writes.Sending, StorageFaults.None)).And(taken);
             case ScriptStep.WritesWhileTaken writes:

@@ -8,8 +8,8 @@ namespace Coordinator.Tests.Storage.Equivalence;
 /// <summary>Runs scripts on the simulator's database model, in virtual time.</summary>
 internal sealed partial class ModelStorage : IScriptedStorage
 {
-    // A healthy database's delays total less than BegunUs. A held commit takes longer, and the next step starts after
-    // both.
+    // BegunUs exceeds the total latency of a healthy database. A deliberately slow commit (CommitUs) takes longer than
+    // BegunUs, and SettledUs lets both finish before the next step starts.
     private const long BegunUs = 400;
     private const long CommitUs = 10_000;
     private const long SettledUs = 50_000;
@@ -192,7 +192,10 @@ internal sealed partial class ModelStorage : IScriptedStorage
 
         public T? Value { get; private set; }
 
-        /// <summary>Records the first response only, because a planted bug responds twice.</summary>
+        /// <summary>
+        /// Records only the first response, because one of the deliberately injected bugs makes the model respond
+        /// twice.
+        /// </summary>
         public void Answer(T value)
         {
             if (IsAnswered)

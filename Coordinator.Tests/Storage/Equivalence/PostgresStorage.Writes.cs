@@ -149,7 +149,8 @@ internal sealed partial class PostgresStorage
     }
 
     /// <summary>
-    /// Starts a write and waits until it blocks at the hold point or completes because it was not admitted.
+    /// Starts a write, and waits until it is paused by the test's trigger or has completed because it was rejected
+    /// earlier.
     /// </summary>
     private async Task<Task<WriteOutcome>> BeginAsync(Sending sending)
     {

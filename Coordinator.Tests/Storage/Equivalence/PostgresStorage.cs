@@ -236,7 +236,8 @@ internal sealed partial class PostgresStorage(
         Break();
         await (isKilled ? server.KillAsync() : server.StopAsync());
         await steered.DisposeAsync();
-        // Make the open connections fail now, so that later writes are never sent.
+        // Make the open writer connections fail now. Later writes then fail before they are sent, instead of having an
+        // unknown outcome.
         foreach (ScriptClient client in clients)
             await client.DropWriterAsync();
     }

@@ -6,7 +6,7 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>The traffic that a client's proxy holds back.</summary>
+/// <summary>Specifies which traffic a client's proxy delays.</summary>
 internal enum Held
 {
     Nothing,
@@ -15,15 +15,16 @@ internal enum Held
 }
 
 /// <summary>
-/// One silo's storage behind its own proxy. A step holds or cuts only connections that were open and responsive before
-/// the step.
+/// One silo's connection to the database, through its own proxy. A script step delays or cuts only connections that
+/// were open and responsive before the step.
 /// </summary>
 internal sealed class ScriptClient(string name, PeerDatabase database, PostgresProxy proxy)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private static readonly PeerKey Nobody = new(int.MaxValue, new PeerId(1));
 
-    // The pool hands out idle connections in rotation, and a script's client never has more than this many.
+    // The maximum number of idle connections that a script's client has. The pool hands them out in rotation, so this
+    // many probes reach all of them.
     private const int IdleMax = 3;
 
     private bool _writes;
@@ -33,7 +34,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
 
     public PeerDatabase Database => database;
 
-    /// <summary>Closes all open connections and discards their held traffic.</summary>
+    /// <summary>Closes all open connections and discards the traffic that the proxy has delayed.</summary>
     public void Break()
     {
         proxy.CutClients();
@@ -41,8 +42,8 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     }
 
     /// <summary>
-    /// Cuts the client side of the connections. The server continues with what it has received and can still receive
-    /// held requests.
+    /// Cuts the client side of the connections. PostgreSQL continues to execute what it has received, and delayed
+    /// requests can still be delivered to it.
     /// </summary>
     public void Abandon()
     {
@@ -62,7 +63,7 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     /// <summary>Makes a broken writer connection fail, so that the next write does not use it.</summary>
     public Task DropWriterAsync() => WriteNobodyAsync();
 
-    /// <summary>Delivers the held requests and waits for the server's response.</summary>
+    /// <summary>Delivers the requests that the proxy has delayed, and waits for PostgreSQL's response.</summary>
     public async Task LandAsync()
     {
         long answered = proxy.AnsweredBytes;
@@ -110,8 +111,8 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         return await answer;
     }
 
-    /// <summary>Starts holding traffic.</summary>
-    /// <returns>A function that waits until some traffic is held.</returns>
+    /// <summary>Makes the proxy start delaying the given traffic.</summary>
+    /// <returns>A function that waits until the proxy has delayed some traffic.</returns>
     public Func<Task> Hold(Held held)
     {
         Func<Task> arrives = Arrival(held);
@@ -127,7 +128,10 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         return arrives;
     }
 
-    /// <summary>Sends writes in one statement, and returns when the selected traffic is held.</summary>
+    /// <summary>
+    /// Sends writes in one statement, and returns when the proxy has delayed the traffic that <paramref name="held"/>
+    /// selects.
+    /// </summary>
     public async Task<Task<WriteOutcome>[]> SendAsync(Sending sending, Held held)
     {
         await ReadyToWriteAsync();

@@ -3,11 +3,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// An activation by one of the script's clients, or a reactivation if <paramref name="From"/> is set.
+/// An activation of a peer by one of the script's clients, or a reactivation if <paramref name="From"/> is set.
 /// </summary>
 internal sealed record Taking(int Client, PeerKey Key, Acknowledged? From);
 
-/// <summary>The last acknowledged state that a reactivation claims (rule 4).</summary>
+/// <summary>
+/// The epoch and write sequence number that were last acknowledged to the client, which a reactivation passes to the
+/// database (safety rule 4).
+/// </summary>
 internal sealed record Acknowledged(long Epoch, long WriteSeq);
 
 /// <summary>Writes that one client sends in one statement.</summary>
@@ -17,8 +20,8 @@ internal sealed record Sending(int Client, IReadOnlyList<PeerWrite> Writes)
 }
 
 /// <summary>
-/// The closed set of script steps. Each step specifies its own outcome, so that the model and PostgreSQL can be driven
-/// to the same result.
+/// One step of a storage test script. The nested types are the only cases. Each step specifies which failure occurs, so
+/// that the simulated database and PostgreSQL can be driven to the same result.
 /// </summary>
 internal abstract record ScriptStep
 {
@@ -40,7 +43,8 @@ internal abstract record ScriptStep
     internal sealed record WritesUnanswered(Sending Sending, bool IsExecuted) : ScriptStep;
 
     /// <summary>
-    /// A write that the client abandons while the statement is still buffered. <see cref="LateLands"/> executes it.
+    /// A write that the client abandons while the statement is still in transit. A later <see cref="LateLands"/> step
+    /// delivers it to the database.
     /// </summary>
     internal sealed record WritesLate(Sending Sending) : ScriptStep;
 
@@ -56,8 +60,8 @@ internal abstract record ScriptStep
     internal sealed record WritesKilled(Sending Sending) : ScriptStep;
 
     /// <summary>
-    /// A write during which the other client activates the peer, after the statement's snapshot and before its row
-    /// lock.
+    /// A write during which the other client activates the peer, after the statement has started but before it locks
+    /// the peer's row.
     /// </summary>
     internal sealed record WritesOvertaken(Sending Sending, Taking Taking) : ScriptStep;
 

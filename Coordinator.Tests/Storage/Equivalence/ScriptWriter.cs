@@ -6,8 +6,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Generates a script's steps from a seed and from the results that its clients have seen so far. Two storages that
-/// return the same results get the same script.
+/// Generates the steps of a random storage test script from a seed and from the results that the script's clients have
+/// seen so far. Two storage implementations that return the same results get the same script.
 /// </summary>
 internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
 {
@@ -48,7 +48,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
             yield return new ScriptStep.Takes(new Taking(0, key, null));
     }
 
-    /// <summary>Updates the clients' views with the step's result.</summary>
+    /// <summary>Updates what each client knows about its peers' rows from the result of a step.</summary>
     public void Learn(ScriptStep step, StepResult result)
     {
         switch (step)
@@ -135,7 +135,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>Generates a request whose outcome the script controls.</summary>
+    /// <summary>Generates a request with an injected failure or race, whose outcome the script controls.</summary>
     private ScriptStep? DrawSteered(int x, int client, PeerKey key)
     {
         if (x == 46)
@@ -170,7 +170,9 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>Generates a conflict that a write encounters just before it commits or locks its row.</summary>
+    /// <summary>
+    /// Generates a step in which a write races with another operation just before the write commits or locks its row.
+    /// </summary>
     private ScriptStep? DrawMeeting(int client, PeerKey key)
     {
         if (One(client, key) is not { } sending)
@@ -178,7 +180,8 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         int other = 1 - client;
         return random.Below(4) switch
         {
-            // After a restore, the other client could be given the same epoch a second time.
+            // Skip this race after a restore, because the other client could then be given the same epoch as the
+            // writing client.
             0 => _isRestored ? null : new ScriptStep.WritesOvertaken(sending, DrawTaking(other, key)),
             1 => new ScriptStep.WritesWhileTaken(sending, DrawTaking(other, key)),
             2 => One(other, key) is { } met ? new ScriptStep.WritesWhileWritten(sending, met) : null,

@@ -3,8 +3,8 @@ using Npgsql;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Controls the server side of a script on a separate connection. It uses triggers to block or fail write statements,
-/// and performs operator actions.
+/// Controls the PostgreSQL server for a storage test script, on a separate connection. It uses triggers to block or
+/// fail write statements, and performs operator actions such as backup and restore.
 /// </summary>
 internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsyncDisposable
 {
@@ -38,7 +38,7 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
             FOR EACH ROW EXECUTE FUNCTION steering.at_commit();
         """);
 
-    /// <summary>Blocks write statements after they take their snapshot and before they lock a row.</summary>
+    /// <summary>Blocks write statements after they take their MVCC snapshot and before they lock a row.</summary>
     public Task HoldBeginsAsync() => ExecuteAsync("SELECT pg_advisory_lock(77)");
 
     /// <summary>Blocks every change of a peer's row just before its commit.</summary>
@@ -50,7 +50,10 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
 
     public Task AdmitWritesAsync() => ExecuteAsync("DELETE FROM steering.refusal");
 
-    /// <summary>Returns the number of a client's sessions that wait for a row lock or at a hold point.</summary>
+    /// <summary>
+    /// Returns the number of a client's sessions that are waiting for a row lock or are blocked by one of this class's
+    /// triggers.
+    /// </summary>
     public Task<long> WaitingAsync(string application) => SessionsAsync(application, "wait_event_type = 'Lock'");
 
     /// <summary>

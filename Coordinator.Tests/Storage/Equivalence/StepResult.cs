@@ -3,7 +3,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// The result of a step, as text that must match between both storages and as data for generating later steps.
+/// The result of a script step. The text must be the same for the simulated database and PostgreSQL. The other
+/// properties are used to generate later steps.
 /// </summary>
 internal sealed record StepResult(string Text)
 {
@@ -23,7 +24,10 @@ internal sealed record StepResult(string Text)
     };
 }
 
-/// <summary>A storage that scripts run on: the model, or PostgreSQL through the product's code.</summary>
+/// <summary>
+/// A storage implementation that test scripts run on, which is either the simulated database or PostgreSQL through the
+/// product's code.
+/// </summary>
 internal interface IScriptedStorage
 {
     Task<StepResult> RunAsync(ScriptStep step);

@@ -1,6 +1,8 @@
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>Runs one script on two storages, step by step.</summary>
+/// <summary>
+/// Runs one script step by step on the simulated database and on PostgreSQL, and compares the results.
+/// </summary>
 internal static class StorageScript
 {
     private const int StepsMax = 15;

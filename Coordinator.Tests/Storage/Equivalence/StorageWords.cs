@@ -4,7 +4,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Tests.Storage.Equivalence;
 
-/// <summary>Formats the results and contents of both storages as text for comparison and diagnostics.</summary>
+/// <summary>
+/// Formats the results and contents of the simulated database and of PostgreSQL as text, for comparison and
+/// diagnostics.
+/// </summary>
 internal static class StorageWords
 {
     public static string Of(LoadedPeer peer) =>

@@ -8,14 +8,15 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Generates writes from an activation's view of its row. Most are valid, and some violate one rule of the fence. Only
-/// <see cref="Nonsense"/> generates internally inconsistent writes.
+/// Generates random writes based on what an activation knows about its peer's row. Most are valid, and some violate one
+/// of the conditions that the write statement checks. Only <see cref="Nonsense"/> generates internally inconsistent
+/// writes.
 /// </summary>
 internal sealed class WriteDraws(Prng random)
 {
     private int _texts;
 
-    /// <summary>Returns a unique text.</summary>
+    /// <summary>Returns a unique string to use as the data of an entry or snapshot chunk.</summary>
     public string Text() => (++_texts).ToString("'t'0", CultureInfo.InvariantCulture);
 
     public PeerWrite Write(SimulatedRow view)
@@ -23,7 +24,7 @@ internal sealed class WriteDraws(Prng random)
         var write = new PeerWrite
         {
             Key = view.Key,
-            // Never use an epoch that has not been issued.
+            // Occasionally use an outdated epoch, but never a future one, which no activation could have.
             Epoch = view.Epoch - (random.Chance(0.04) ? 1 : 0),
             WriteSeq = view.WriteSeq + 1 + OffByOne(0.06),
             HardState = DrawVote(view.HardState),
@@ -128,7 +129,8 @@ internal sealed class WriteDraws(Prng random)
     }
 
     /// <summary>
-    /// Usually returns a committed index, and sometimes one before the current snapshot or past the end of the log.
+    /// Picks a random snapshot index. It is usually a committed index, but sometimes an invalid one before the current
+    /// snapshot or past the end of the log.
     /// </summary>
     private long DrawSnapshotIndex(SimulatedRow view, long commit, long last) => random.Below(10) switch
     {

@@ -17,9 +17,10 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     private readonly Reassembler _reassembler;
     private readonly Func<T, long, T>? _repeat;
 
+    /// <summary>Initializes a decoder for one connection.</summary>
     /// <param name="repeat">
-    /// Creates a frame with the same watch page and a different correlation ID. It is <see langword="null"/> if the
-    /// frame type has no watch pages.
+    /// Copies a frame that carries a batch of watch events, and gives the copy a different correlation ID. It is
+    /// <see langword="null"/> if frames of this type never carry watch events.
     /// </param>
     internal FrameDecoder(MessageParser<T> parser, Func<T, Fragment?> fragmentOf, ReassemblyLimits limits, Func<T, long, T>? repeat = null)
     {
@@ -48,7 +49,8 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
                 return problem;
             ReadOnlySpan<byte> frame = message.Slice(FrameLimits.HeaderBytes, length);
             message = message[(FrameLimits.HeaderBytes + length)..];
-            // Watchers of the same key receive the same page in consecutive frames. Parse that page only once.
+            // Several watches on the same key receive the same batch of events in consecutive frames. Parse that batch
+            // only once.
             long correlationId = 0;
             ReadOnlySpan<byte> body = _repeat is null ? [] : BodyOf(frame, out correlationId);
             if (before is not null && !body.IsEmpty && body.SequenceEqual(bodyBefore))
@@ -82,8 +84,8 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
     }
 
     /// <summary>
-    /// Returns the bytes after the correlation ID if the frame consists of only a correlation ID and a watch page.
-    /// Otherwise, returns an empty span.
+    /// Returns the bytes after the correlation ID if the frame consists of only a correlation ID and a batch of watch
+    /// events (a <c>WatchPage</c>). Otherwise, returns an empty span.
     /// </summary>
     private static ReadOnlySpan<byte> BodyOf(ReadOnlySpan<byte> frame, out long correlationId)
     {
@@ -150,8 +152,8 @@ public static class FrameDecoder
         new(ClientFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Requests);
 
     /// <summary>
-    /// Creates the decoder that a client uses. Decoded frames can share one <see cref="WatchPage"/>, so callers must
-    /// not modify the page.
+    /// Creates the decoder that a client uses. Several decoded frames can share one <see cref="WatchPage"/> instance,
+    /// so callers must not modify that instance.
     /// </summary>
     public static FrameDecoder<ServerFrame> ForClient(ReassemblyLimits? limits = null) =>
         new(ServerFrame.Parser, frame => frame.Fragment, limits ?? ReassemblyLimits.Answers,

@@ -7,8 +7,9 @@ public static class FrameLimits
     public const int HeaderBytes = sizeof(int);
 
     /// <summary>
-    /// The maximum size of a frame. With its header, such a frame fills half a message. A fragment and any other frame
-    /// therefore always fit together, and neither can starve the other.
+    /// The maximum size of a frame, in bytes. A frame of this size and its header fill half a message. A message
+    /// therefore always has room for both a fragment of a large frame and a small frame, so neither kind can starve the
+    /// other.
     /// </summary>
     public const int FrameBytesMax = Limits.FragmentBytesMax - HeaderBytes;
 
@@ -38,8 +39,8 @@ public sealed record ReassemblyLimits(int FrameBytesMax, int TotalBytesMax)
     public static ReassemblyLimits Requests { get; } = new(Limits.RequestBytesMax + FrameLimits.EnvelopeBytesMax, 8 * 1024 * 1024);
 
     /// <summary>
-    /// Gets the limits for the responses that a client receives. They allow for a full list page, one value beyond the
-    /// page limit, and all keys and content types.
+    /// Gets the reassembly limits for the responses that a client receives. The limits are large enough for a full page
+    /// of list results, including all keys and content types and one value that exceeds the page size limit.
     /// </summary>
     public static ReassemblyLimits Answers { get; } = new(8 * 1024 * 1024, 32 * 1024 * 1024);
 }

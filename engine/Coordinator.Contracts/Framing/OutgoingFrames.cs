@@ -7,14 +7,15 @@ namespace Coordinator.Contracts.Framing;
 /// Queues the outgoing frames of one connection and packs them into messages. This type is not thread-safe.
 /// </summary>
 /// <remarks>
-/// Small frames keep their order. Large frames are sent as fragments, a few frames at a time, so that each message has
-/// room for both kinds. Bulk frames of any size also keep their order, but have a lower priority than small frames.
-/// <see cref="PendingBytes"/> always equals the size of the data that was added and not yet written.
+/// Small frames are sent in order. Large frames are split into fragments, and only a few large frames are in flight at
+/// a time. Each message has room for both small frames and fragments. Bulk frames are low-priority frames of any size,
+/// and are also sent in order. <see cref="PendingBytes"/> always equals the size of the data that was added and not yet
+/// written.
 /// </remarks>
 public sealed class OutgoingFrames
 {
-    // Less space than this at the end of a message stays unused, because the overhead of a tiny fragment exceeds its
-    // payload.
+    // The minimum free space in a message for which another fragment is written. A smaller fragment is not worth its
+    // overhead.
     private const int FragmentRoomMin = 4096;
 
     private readonly Queue<(IMessage Frame, int Bytes)> _small = new();
@@ -32,10 +33,12 @@ public sealed class OutgoingFrames
 
     private bool BulkWaits => _bulk.Count > 0 || _bulkUnderWay is not null;
 
-    // Large bulk frames are also fragmented, one at a time. When such a frame is next, it reserves the next free slot.
+    // Only a limited number of frames can be sent as fragments at the same time. A large bulk frame counts toward that
+    // limit while it is being sent, and also while it is first in the bulk queue.
     private bool BulkTakesPlace =>
         _bulkUnderWay is not null || (_bulk.TryPeek(out var next) && next.Bytes > FrameLimits.FrameBytesMax);
 
+    /// <summary>Queues a frame for sending.</summary>
     /// <param name="frame">
     /// A <c>ClientFrame</c> or <c>ServerFrame</c>. It must not be modified until it has been written.
     /// </param>
@@ -45,7 +48,8 @@ public sealed class OutgoingFrames
         Add(frame, frame.CalculateSize());
     }
 
-    /// <param name="bytes">The size of the frame, which the caller has already computed.</param>
+    /// <summary>Queues a frame whose size is already known.</summary>
+    /// <param name="bytes">The serialized size of the frame.</param>
     public void Add(IMessage frame, int bytes)
     {
         PendingBytes += bytes;
@@ -90,7 +94,8 @@ public sealed class OutgoingFrames
     }
 
     /// <summary>
-    /// Fills at most half a message with either a fragment or bulk frames, alternating if both are queued.
+    /// Fills at most half of the message with either one fragment of a large frame or with bulk (low-priority) frames.
+    /// If both kinds are queued, successive calls alternate between them.
     /// </summary>
     private int WriteTurn(Span<byte> message)
     {
@@ -100,7 +105,10 @@ public sealed class OutgoingFrames
         return bulk == 0 && _underWay.Count > 0 ? WriteFragment(half) : bulk;
     }
 
-    /// <summary>Writes as many bulk frames, and fragments of the current large bulk frame, as fit.</summary>
+    /// <summary>
+    /// Fills <paramref name="room"/> with as much bulk (low-priority) data as fits. Small bulk frames are written
+    /// whole, and large ones as fragments.
+    /// </summary>
     private int WriteBulk(Span<byte> room)
     {
         int written = 0;

@@ -13,8 +13,8 @@ internal static class FolderOrigin
     private const string FileName = "folder.origin";
 
     /// <summary>
-    /// Describes the folder from which this folder was copied. Returns <see langword="null"/> if it is not a copy or a
-    /// silo has run in it since.
+    /// Returns a description of the original folder if this folder is a copy. Returns <see langword="null"/> if it is
+    /// not a copy, or if a silo has already run in it since it was copied.
     /// </summary>
     /// <exception cref="StartupException">Another silo is using the original folder.</exception>
     public static string? FindCopied(string folder)

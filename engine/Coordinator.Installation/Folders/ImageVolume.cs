@@ -4,8 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Checks that a container's volume is writable. The volume can belong to root, because the first image ran as root and
-/// Docker creates bind mount folders as root. An unprivileged process cannot fix this, so the error explains how to.
+/// Checks that a container's volume is writable. The volume can belong to root, because the first released container
+/// image ran as root and Docker creates bind mount folders as root. An unprivileged process cannot change the owner, so
+/// the error message explains how to do that.
 /// </summary>
 internal static class ImageVolume
 {
@@ -21,7 +22,7 @@ internal static class ImageVolume
             return;
         throw new StartupException(
             ExitCode.Failed,
-            $"{folder} belongs to another user. Volumes of the first image and folders created by Docker belong to root. Start the container once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose). This transfers the volume to the server's user and then runs the server as that user.");
+            $"{folder} belongs to another user. Folders that Docker creates, and volumes that the first Coordinator image used, belong to root. Start the container once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose). This transfers the volume to the server's user and then runs the server as that user.");
     }
 
     /// <summary>Returns whether the folder and any lock file from an earlier silo are writable.</summary>

@@ -45,7 +45,9 @@ internal static class CertificatesCommand
             """);
     }
 
-    /// <summary>Returns whether this command created the CA, in which case it signs only silo certificates.</summary>
+    /// <summary>
+    /// Returns whether the CA certificate was created by this command. Such a CA signs only silo certificates.
+    /// </summary>
     public static bool IsOwnAuthority(X509Certificate2 authority) => authority.Subject.StartsWith(AuthorityName, StringComparison.Ordinal);
 
     /// <summary>Removes the wildcard from a name such as *.example.com, which matches all direct subdomains.</summary>
@@ -112,11 +114,13 @@ internal static class CertificatesCommand
         request.CertificateExtensions.Add(alternatives.Build());
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        // Allow both server and client authentication, because each silo has both roles on links between silos.
+        // Allow both server and client authentication, because each silo both accepts connections from other silos and
+        // connects to them.
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
             authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        // Keep the validity within that of the CA, which may have been created with a wrong clock.
+        // Keep the certificate's validity period within that of the CA, which may have been created while the clock was
+        // wrong.
         if (now - ClockDifference < authority.NotBefore)
             now = (DateTimeOffset)authority.NotBefore + ClockDifference;
         DateTimeOffset end = now + SiloLife < authority.NotAfter ? now + SiloLife : authority.NotAfter;

@@ -48,9 +48,9 @@ internal static class HealthCommand
     }
 
     /// <summary>
-    /// Reads the address that the local silo recorded, because the silo may have been started with different options
-    /// than this command. The silo is authenticated by its certificate fingerprint, regardless of the names in the
-    /// certificate.
+    /// Reads the local silo's address from its data folder, because the silo may have been started with different
+    /// options than this command. The silo is authenticated by its certificate fingerprint, regardless of the names in
+    /// the certificate.
     /// </summary>
     private static (Uri Address, RemoteCertificateValidationCallback? Trust) OwnSilo(string[] args)
     {

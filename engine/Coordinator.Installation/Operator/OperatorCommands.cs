@@ -83,10 +83,11 @@ internal static class OperatorCommands
             new Command("health") { names },
         };
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
-        // The library accepts "--data a --data", which would silently omit a server from a recovery.
+        // System.CommandLine accepts a repeated option without a value, as in "--data a --data". Reject that, because
+        // it would silently omit a server from a recovery.
         bool lacksValue = parsed.CommandResult.Children.OfType<OptionResult>()
             .Any(result => result.Option is Option<string[]> && result.Tokens.Count < result.IdentifierTokenCount);
-        // The library's error messages are never shown, because they quote arguments that may contain a password.
+        // Never show System.CommandLine's error messages, because they quote arguments that may contain a password.
         return (parsed.Errors.Count == 0 && !lacksValue ? parsed.CommandResult.Command.Name : null) switch
         {
             "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
@@ -94,7 +95,8 @@ internal static class OperatorCommands
                 ClientEnvironment.Read(), stopping),
             "show" => SnapshotShowCommand.RunAsync(Target()),
             "plan" => recover.CreateCommand(parsed, Last(group), Console.Out).PlanAsync(stopping),
-            // The path must come first. A later word could be part of an unquoted connection string.
+            // The output path must be the first argument after "rebuild". A later argument could be part of an unquoted
+            // connection string.
             "rebuild" when Target() == args[2] => recover.CreateCommand(parsed, Last(group), Console.Out).RebuildAsync(Target(), Last(yes), stopping),
             "certificates" when !Target().StartsWith('-') => CertificatesCommand.RunAsync(Target(), parsed.GetValue(names) ?? [], Console.Out),
             "health" => HealthCommand.RunAsync(args[1..], Console.Out, stopping),

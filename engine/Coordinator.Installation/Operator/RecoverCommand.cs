@@ -14,8 +14,11 @@ namespace Coordinator.Installation.Operator;
 /// <param name="output">Receives the human-readable report.</param>
 internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? selectedGroup, bool isAll, TextWriter output)
 {
-    /// <param name="path">A file, or with --all a folder with one of each group.</param>
-    /// <param name="confirmedId">The cluster id from --yes, or null to prompt for it.</param>
+    /// <summary>Runs <c>recover rebuild</c>, which writes the recoverable state to new snapshot files.</summary>
+    /// <param name="path">
+    /// The new snapshot file. With --all, it is a new folder that receives one file per group.
+    /// </param>
+    /// <param name="confirmedId">The cluster ID from --yes, or <see langword="null"/> to prompt for it.</param>
     public Task RebuildAsync(string path, string? confirmedId, CancellationToken stopping) =>
         isAll ? RebuildAllAsync(path, confirmedId, stopping) : RebuildOneAsync(path, confirmedId, stopping);
 
@@ -64,7 +67,8 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         List<SurvivingDatabase> databases = [];
         foreach (SiloToRecover silo in silos)
             databases.Add(await silo.ReadAsync(stopping));
-        // The first plan rejects databases that belong to different clusters.
+        // No separate check is needed for databases of different clusters, because creating the first plan rejects
+        // them.
         int?[] groups = isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [selectedGroup];
         List<RecoveryPlan> plans = [];
         foreach (int? group in groups)

@@ -16,7 +16,8 @@ internal sealed class RecoverOptions(string noSilosMessage)
 
     private readonly Option<bool> _all = new("--all") { Description = "All groups." };
 
-    /// <param name="group">The program's own --group option.</param>
+    /// <summary>Adds the recovery options to a command.</summary>
+    /// <param name="group">The --group option, which each executable defines itself.</param>
     public Command AddTo(Command command, Option group)
     {
         foreach (Option option in (Option[])[.. _silos, group, _all])
@@ -24,7 +25,8 @@ internal sealed class RecoverOptions(string noSilosMessage)
         return command;
     }
 
-    /// <exception cref="StartupException">No server is named, or the options contradict each other.</exception>
+    /// <summary>Creates the recovery command from the parsed arguments.</summary>
+    /// <exception cref="StartupException">No server is specified, or the options contradict each other.</exception>
     public RecoverCommand CreateCommand(ParseResult parsed, string? group, TextWriter output)
     {
         SiloToRecover[] silos = [.. _silos.SelectMany(option => (parsed.GetValue(option) ?? []).Select(value => new SiloToRecover(option.Name, value)))];

@@ -10,8 +10,8 @@ namespace Coordinator.Installation.Operator;
 
 /// <summary>
 /// A stopped silo whose database is read for recovery. It is specified by its configuration file, data folder or
-/// connection string. A private PostgreSQL is started under the data folder's lock, so that no silo uses it at the same
-/// time.
+/// connection string. If the silo uses a private PostgreSQL, that server is started while the data folder is locked, so
+/// that no silo uses it at the same time.
 /// </summary>
 internal sealed record SiloToRecover(string Option, string Value)
 {
@@ -55,7 +55,8 @@ internal sealed record SiloToRecover(string Option, string Value)
 
     private static async Task<SurvivingDatabase> ReadPrivateAsync(StorageOptions options, CancellationToken stopping)
     {
-        // Check first, because starting the private PostgreSQL would create an empty cluster in place of a lost one.
+        // Check that the PostgreSQL data exists before starting the private PostgreSQL, which would otherwise create an
+        // empty cluster in its place.
         if (!File.Exists(Path.Combine(options.DataFolder, ServerPassword.FileName)) || !PostgresFolder.HasClusterFor(options.DataFolder))
             throw new RecoveryException($"{options.DataFolder} is not a data folder with a private PostgreSQL, or its PostgreSQL data is lost.");
         using DataFolder folder = DataFolder.Open(options.DataFolder);

@@ -35,8 +35,8 @@ internal static class SnapshotSaveCommand
     {
         using NewSnapshotFolder target = NewSnapshotFolder.Create(folder);
         int groups = await source.CountGroupsAsync(stopping);
-        // Wait if necessary. The silo sends one snapshot at a time and may not have noticed yet that the previous
-        // download has finished.
+        // Wait and retry if the silo is busy. The silo sends one snapshot at a time and may not have noticed yet that
+        // the previous download has finished.
         for (int group = 0; group < groups; group++)
             await target.AddAsync(group, stream => source.FetchAsync(group, stream, waits: true, stopping));
         target.Keep();

@@ -5,8 +5,8 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// Runs a child process to completion and captures its output. It waits for the process to exit, not for the output
-/// pipes to close, because a process that it started can keep them open. On Windows, the server that <c>pg_ctl</c>
-/// starts does so.
+/// pipes to close, because a grandchild process can keep the pipes open. For example, the PostgreSQL server that
+/// <c>pg_ctl</c> starts does so on Windows.
 /// </summary>
 internal static class ChildProgram
 {
@@ -46,7 +46,8 @@ internal static class ChildProgram
     }
 
     /// <summary>
-    /// Collects the text from a pipe. It reads on a dedicated thread, which can block for as long as a server runs.
+    /// Collects the text from a child process's output pipe. It reads on a dedicated thread, because the read can block
+    /// for as long as PostgreSQL runs.
     /// </summary>
     private sealed class Output
     {

@@ -5,8 +5,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Creates the PostgreSQL cluster with <c>initdb</c>. The cluster gets its final name only when it is complete, so an
-/// interrupted start leaves no partial cluster.
+/// Creates the PostgreSQL cluster with <c>initdb</c>. The cluster is created in a temporary folder that is renamed only
+/// when it is complete, so an interrupted start leaves no partial cluster.
 /// </summary>
 internal static class PostgresClusterCreator
 {
@@ -19,8 +19,8 @@ internal static class PostgresClusterCreator
         string passwordPath = Path.Combine(home.Folder, passwordName);
         try
         {
-            // The file must be readable by the PostgreSQL user. This is safe, because only that user can enter the
-            // parent folder.
+            // The password file is made readable by all users so that the PostgreSQL user can read it. This is safe,
+            // because only that user can enter the parent folder.
             await using (FileStream file = new(passwordPath, FileMode.CreateNew, FileAccess.Write))
             {
                 await file.WriteAsync(Encoding.ASCII.GetBytes(password + "\n"), cancellationToken);

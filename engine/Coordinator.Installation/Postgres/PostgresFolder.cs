@@ -29,7 +29,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// The parent folder, which the silo's user owns. It is either the data folder or its substitute.
+    /// The parent folder, which the silo's user owns. It is either the data folder or, if PostgreSQL cannot access
+    /// that, a folder under <c>/var/lib/coordinator</c>.
     /// </summary>
     public string Parent { get; }
 
@@ -39,13 +40,13 @@ internal sealed class PostgresFolder
 
     public string LogFolder => Path.Combine(Folder, LogFolderName);
 
-    /// <summary>The path of the file that captures the server's output before it opens its own log.</summary>
+    /// <summary>The path of the file that captures PostgreSQL's output before PostgreSQL opens its own log.</summary>
     public string StartLog => Path.Combine(Folder, StartLogName);
 
     public bool HasCluster => File.Exists(Path.Combine(Cluster, "PG_VERSION"));
 
     /// <summary>
-    /// Whether the folder contains no cluster, but at most logs and the remains of an interrupted <c>initdb</c>.
+    /// Whether the folder is missing or contains nothing except logs and the remains of an interrupted <c>initdb</c>.
     /// </summary>
     private bool IsEmpty => !Directory.Exists(Folder) || Directory.EnumerateFileSystemEntries(Folder).Select(Path.GetFileName)
         .All(name => name == LogFolderName || name!.StartsWith(HalfMade, StringComparison.Ordinal));
@@ -86,8 +87,8 @@ internal sealed class PostgresFolder
         bool isEmpty = wanted.IsEmpty;
         if (isEmpty)
         {
-            // Do this even if the folder exists, because an earlier start may have been interrupted before it changed
-            // the owner.
+            // Create the folder and set its owner even if it already exists, because an earlier start may have been
+            // interrupted before it changed the owner.
             await user.MakeFolderAsync(wanted.Folder, cancellationToken);
         }
 
@@ -111,8 +112,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Assigns an external PostgreSQL cluster to the data folder. The cluster follows a data folder that was moved. A
-    /// copy of the data folder can take the cluster over only while no silo uses it.
+    /// Records which data folder owns a PostgreSQL cluster that is stored outside the data folder. A data folder that
+    /// was moved or copied takes over the cluster, but only while no other silo uses the cluster.
     /// </summary>
     /// <exception cref="StartupException">Silos of another data folder are using the cluster.</exception>
     public void ClaimFor(string dataFolder, bool isUnused)
@@ -182,8 +183,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Reads the location file. If a power failure emptied the file, returns the default location, which is correct
-    /// unless a folder was moved.
+    /// Reads the file that records where the PostgreSQL cluster is stored. If a power failure emptied the file, returns
+    /// the default location, which is correct unless a folder was moved.
     /// </summary>
     private static string ReadNote(string note, string dataFolder) => DurableFile.Read(note)?.Trim() ?? Elsewhere(dataFolder);
 
@@ -210,10 +211,12 @@ internal sealed class PostgresFolder
         return home;
     }
 
-    // The data folder at this path was deleted and recreated. Keep its old cluster in case it is still needed.
+    // Renames a PostgreSQL folder that remains from a data folder that was deleted and recreated at the same path. The
+    // old cluster is kept in case it is still needed.
     private static void SetAside(string parent, ILogger logger)
     {
-        // Older versions of Coordinator hold this folder lock while they use the cluster.
+        // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL
+        // cluster.
         using (FolderLock.Take(parent))
         using (IDisposable? unused = SharedServerLock.TryKeepUnused(parent))
         {

@@ -7,8 +7,8 @@ namespace Coordinator.Installation.Postgres;
 internal sealed record PostgresPrograms(string Folder, Version Version)
 {
     /// <summary>
-    /// The oldest supported major version. Rule 7 requires <c>client_connection_check_interval</c>, which was added in
-    /// PostgreSQL 14.
+    /// The oldest supported PostgreSQL major version. Coordinator uses <c>client_connection_check_interval</c>, which
+    /// was added in PostgreSQL 14 (safety rule 7).
     /// </summary>
     public const int MajorMin = 14;
 

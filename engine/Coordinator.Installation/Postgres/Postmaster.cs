@@ -4,8 +4,9 @@ using Coordinator.Peers;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// A running postmaster process that was verified to belong to its data folder, because a process ID alone can have
-/// been reused. <see cref="IsAlive"/> also detects a reused process ID.
+/// A running postmaster, which is the main PostgreSQL process. The process was verified to belong to the expected
+/// cluster folder, because the process ID in the pid file can have been reused. <see cref="IsAlive"/> also detects a
+/// reused process ID.
 /// </summary>
 internal sealed class Postmaster : IDisposable
 {
@@ -49,7 +50,8 @@ internal sealed class Postmaster : IDisposable
     }
 
     /// <summary>
-    /// Determines which process has the ID in the cluster's pid file when <see cref="Find"/> finds no postmaster.
+    /// Determines what kind of process now has the ID that is recorded in the cluster's pid file. Call this method when
+    /// <see cref="Find"/> finds no postmaster.
     /// </summary>
     public static PidHolder HolderOf(PostmasterFile file, string clusterFolder)
     {
@@ -94,9 +96,10 @@ internal sealed class Postmaster : IDisposable
         OperatingSystem.IsLinux() ? WorksIn(clusterFolder, file) : StartedWith(process, file);
 
     /// <summary>
-    /// Returns whether the process runs in this cluster folder. A copied folder has the same pid file, which refers to
-    /// the original's server. Without <c>CAP_SYS_PTRACE</c>, which containers lack, root can read only the name and
-    /// command line of another user's process.
+    /// Returns whether the process in the pid file runs in this cluster folder, or <see langword="null"/> if that
+    /// cannot be determined. The check is needed because a copied folder has the same pid file as the original. Without
+    /// <c>CAP_SYS_PTRACE</c>, which containers lack, root can read only the name and command line of another user's
+    /// process.
     /// </summary>
     private static bool? WorksIn(string clusterFolder, PostmasterFile file)
     {
@@ -121,8 +124,9 @@ internal sealed class Postmaster : IDisposable
     }
 
     /// <summary>
-    /// Identifies the postmaster by its command line. The unique socket folder appears in the postmaster's command
-    /// line, unless an operator started it manually, and never in a backend's.
+    /// Returns whether a command line belongs to the postmaster that wrote the pid file, or <see langword="null"/> if
+    /// that cannot be determined. The postmaster's command line contains its unique socket folder, unless an operator
+    /// started it manually. A backend's command line never does.
     /// </summary>
     internal static bool? IsNamedIn(string commandLine, PostmasterFile file)
     {
@@ -172,7 +176,7 @@ internal sealed class Postmaster : IDisposable
     }
 }
 
-/// <summary>Identifies which process has a given process ID.</summary>
+/// <summary>Describes which process currently has the process ID that is recorded in <c>postmaster.pid</c>.</summary>
 internal enum PidHolder
 {
     Nobody,

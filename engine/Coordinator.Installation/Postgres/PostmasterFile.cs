@@ -4,7 +4,7 @@ using System.Text;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The contents of <c>postmaster.pid</c>. The server writes the file line by line during startup and deletes it at the
+/// The contents of <c>postmaster.pid</c>. PostgreSQL writes the file line by line during startup and deletes it at the
 /// end of shutdown. The file can be stale, which <see cref="Postmaster"/> detects.
 /// </summary>
 internal sealed record PostmasterFile(
@@ -18,8 +18,8 @@ internal sealed record PostmasterFile(
     public bool IsReady => Status == "ready";
 
     /// <summary>
-    /// Reads the file, or returns <see langword="null"/> if it is missing or has not been written up to the socket
-    /// folder yet.
+    /// Reads <c>postmaster.pid</c>. Returns <see langword="null"/> if the file is missing or PostgreSQL has not yet
+    /// written the line that contains the socket folder.
     /// </summary>
     public static PostmasterFile? Read(string clusterFolder)
     {
@@ -34,8 +34,9 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Returns whether the file exists but is blank. The server fills the file right after creating it, so a blank file
-    /// is the result of a kill or power failure in between. No server starts while it exists.
+    /// Returns whether <c>postmaster.pid</c> exists but is blank. PostgreSQL fills the file right after creating it, so
+    /// a blank file is the result of a kill or power failure in between. PostgreSQL does not start while a blank file
+    /// exists.
     /// </summary>
     public static bool IsBlank(string clusterFolder)
     {
@@ -65,16 +66,21 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Replaces a reused process ID in a stale pid file with an impossible one, so that it does not block a new server.
-    /// The other lines are kept, because the server uses them to detect old backends that still hold the shared memory,
-    /// and then does not start. Without them, two servers could write the same data.
+    /// Replaces a reused process ID in a stale pid file with an impossible one, so that the file does not prevent
+    /// PostgreSQL from starting.
     /// </summary>
+    /// <remarks>
+    /// The other lines are kept. PostgreSQL uses them to detect old backends that still hold the shared memory, and
+    /// does not start if there are any. Without that check, two PostgreSQL servers could write the same data.
+    /// </remarks>
     public static void ReplaceStalePid(string clusterFolder)
     {
         string path = Path.Combine(clusterFolder, Name);
         if (new FileInfo(path).LinkTarget is not null)
         {
-            return; // PostgreSQL never creates a link here, and as root a write would follow it anywhere.
+            // Skip a symbolic link. PostgreSQL never creates one here, and following it as root could overwrite any
+            // file.
+            return;
         }
 
         string text = File.ReadAllText(path);

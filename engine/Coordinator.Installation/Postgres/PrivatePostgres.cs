@@ -6,7 +6,7 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// Manages the private PostgreSQL of one data folder, which several silos on this machine can share. While any silo
-/// uses it, the server runs at a fixed address, and the first silo that notices a crash restarts it. The last silo to
+/// uses it, PostgreSQL runs at a fixed address, and the first silo that notices a crash restarts it. The last silo to
 /// exit stops it.
 /// </summary>
 internal sealed class PrivatePostgres : IDisposable
@@ -25,7 +25,8 @@ internal sealed class PrivatePostgres : IDisposable
     private Task _watch = Task.CompletedTask;
 
     /// <param name="dataFolder">
-    /// The data folder. It can belong to another silo, because its lock is not required.
+    /// The data folder that contains the PostgreSQL cluster. It can belong to another silo, because this class does not
+    /// need to lock the data folder.
     /// </param>
     public PrivatePostgres(string dataFolder, PostgresOptions options, ILogger logger, TimeProvider time)
     {
@@ -42,9 +43,12 @@ internal sealed class PrivatePostgres : IDisposable
     public string? Elsewhere { get; private set; }
 
     /// <summary>
-    /// Creates the PostgreSQL cluster and the Coordinator database if necessary, and starts or adopts the server.
+    /// Creates the PostgreSQL cluster and the Coordinator database if necessary. Starts PostgreSQL, or uses the
+    /// instance that is already running.
     /// </summary>
-    /// <returns>The connection string of the Coordinator database, which stays valid across server restarts.</returns>
+    /// <returns>
+    /// The connection string of the Coordinator database, which stays valid across PostgreSQL restarts.
+    /// </returns>
     /// <exception cref="StartupException">
     /// The start failed. The caller must still call <see cref="StopAsync"/>.
     /// </exception>
@@ -57,8 +61,8 @@ internal sealed class PrivatePostgres : IDisposable
         PostgresPrograms programs =
             await ProgramSearch.OfThisMachine(_options.BinFolder).FindAsync(home.DataMajor, cancellationToken);
 
-        // From this point, an exiting silo can leave the server running for this one, so this one must be able to stop
-        // it.
+        // Register this silo as a user of PostgreSQL. Another silo that exits now leaves PostgreSQL running, so create
+        // the launcher right away to be able to stop it.
         _use = await SharedServerLock.BeginAsync(home.Parent, cancellationToken);
         _launcher = new ServerLauncher(home, programs, user, _options, _logger);
         home.ClaimFor(_dataFolder, _use.IsOnly);
@@ -90,7 +94,8 @@ internal sealed class PrivatePostgres : IDisposable
     }
 
     /// <summary>
-    /// Ends this silo's use of the server. It is safe to call after a failed or canceled start, or without any start.
+    /// Ends this silo's use of PostgreSQL, and stops PostgreSQL if no other silo uses it. It is safe to call after a
+    /// failed or canceled start, or without any start.
     /// </summary>
     public async Task StopAsync()
     {
@@ -105,7 +110,10 @@ internal sealed class PrivatePostgres : IDisposable
         }
     }
 
-    /// <summary>Kills the server as a last resort when there is no time for <see cref="StopAsync"/>.</summary>
+    /// <summary>
+    /// Kills PostgreSQL if no other silo uses it. This is a last resort for when there is no time for
+    /// <see cref="StopAsync"/>.
+    /// </summary>
     public async Task KillAsync()
     {
         if (_use?.End() == true && _launcher is not null)
@@ -141,7 +149,8 @@ internal sealed class PrivatePostgres : IDisposable
         _use.Dispose();
     }
 
-    // Only one of the silos that share the server may create, start or adopt it at a time.
+    // Takes a file lock, so that only one of the silos that share PostgreSQL creates, starts or attaches to it at a
+    // time.
     private async Task<IDisposable> TakeTurnAsync(CancellationToken cancellationToken)
     {
         try
@@ -218,8 +227,8 @@ internal sealed class PrivatePostgres : IDisposable
             }
             catch (Exception e) when (e is StartupException or IOException or System.ComponentModel.Win32Exception)
             {
-                // Keep retrying, because the binaries, disk or folder may become available again. The peers are only
-                // suspended until then.
+                // Keep retrying, because the PostgreSQL binaries, disk or folder may become available again. Until
+                // then, the silo keeps running with its peers suspended.
                 _logger.PostgresNotRestarted(delay, e.Message);
             }
 

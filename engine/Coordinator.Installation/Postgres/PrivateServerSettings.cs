@@ -2,8 +2,8 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// The settings that the private PostgreSQL is started with. They are passed on the command line, so that a manually
-/// edited configuration file cannot disable what rule 7 requires. No value may need quoting, because <c>pg_ctl</c>
-/// passes them through a shell.
+/// edited configuration file cannot disable the settings that durability depends on (safety rule 7). Values must not
+/// need quoting, because <c>pg_ctl</c> passes them through a shell.
 /// </summary>
 internal static class PrivateServerSettings
 {
@@ -15,19 +15,20 @@ internal static class PrivateServerSettings
 
     private static readonly string[] Always =
     [
-        // Rule 7: an acknowledged write must survive a power failure.
+        // Safety rule 7: an acknowledged write must survive a power failure.
         "fsync=on", "synchronous_commit=on", "full_page_writes=on",
 
-        // Tuned for a few writers and one hot row per peer, whose dead versions must be vacuumed quickly.
+        // These settings are tuned for a few writers and one frequently updated row per peer, whose dead row versions
+        // must be vacuumed quickly.
         $"max_connections={ConnectionsMax}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
         "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=5s",
 
-        // Ten times the default, so that an old snapshot of hundreds of megabytes is vacuumed before the next ones are
-        // written.
+        // The vacuum cost limit is ten times the default, so that a deleted Raft snapshot of hundreds of megabytes is
+        // vacuumed before the next ones are written.
         "autovacuum_vacuum_cost_limit=2000",
 
-        // No query plan needs detailed statistics, and gathering them for a busy log costs a fifth of the server's
-        // time.
+        // No query plan needs detailed statistics, and gathering them for a busy log table costs a fifth of
+        // PostgreSQL's time.
         "default_statistics_target=1",
 
         // Keep one week of logs, with one file per day.
@@ -37,8 +38,8 @@ internal static class PrivateServerSettings
     ];
 
     /// <summary>
-    /// Builds the server's command line options. The server listens only on a Unix domain socket, or on loopback where
-    /// such sockets are not available.
+    /// Builds the command line options for PostgreSQL. It listens only on a Unix domain socket, or on the loopback
+    /// address where such sockets are not available.
     /// </summary>
     public static string CommandLine(ServerAddress address) => string.Join(
         ' ',

@@ -11,15 +11,18 @@ internal sealed class PrivateServers(string folder, PostgresOptions options, ILo
 {
     private readonly Dictionary<string, PrivatePostgres> _servers = [];
 
-    /// <summary>The <see cref="PrivatePostgres.Elsewhere"/> value of the main server.</summary>
+    /// <summary>
+    /// The location of the main server's PostgreSQL cluster if it is outside the data folder, or <see langword="null"/>
+    /// otherwise. See <see cref="PrivatePostgres.Elsewhere"/>.
+    /// </summary>
     public string? OwnElsewhere => _servers.GetValueOrDefault("")?.Elsewhere;
 
-    /// <summary>Starts or adopts the main server.</summary>
+    /// <summary>Starts the main PostgreSQL server, or uses the instance that is already running.</summary>
     /// <returns>The server's connection string.</returns>
     /// <exception cref="StartupException">The server cannot be started.</exception>
     public Task<string> StartOwnAsync(CancellationToken cancellationToken) => Add("", folder).StartAsync(cancellationToken);
 
-    /// <summary>Starts or adopts one server per peer.</summary>
+    /// <summary>Starts one PostgreSQL server per peer, or uses the instances that are already running.</summary>
     /// <returns>The connection strings, by database name.</returns>
     /// <exception cref="StartupException">A server cannot be started.</exception>
     public async Task<IReadOnlyDictionary<string, string>> StartForPeersAsync(int peers, CancellationToken cancellationToken)

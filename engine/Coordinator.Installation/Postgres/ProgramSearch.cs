@@ -6,9 +6,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Finds the PostgreSQL binaries on this machine. If the option is set, only that folder is used. Otherwise, it
-/// searches <c>PATH</c> and then the standard installation folders, newest version first. An existing data folder
-/// requires the major version that created it.
+/// Finds the PostgreSQL binaries on this machine. If <c>Coordinator:Postgres:BinFolder</c> is set, only that folder is
+/// used. Otherwise, it searches <c>PATH</c> and then the standard installation folders, newest version first. An
+/// existing data folder requires the major version that created it.
 /// </summary>
 internal sealed partial class ProgramSearch(string? binFolder, string? pathVariable, IReadOnlyList<string> usualFolders)
 {

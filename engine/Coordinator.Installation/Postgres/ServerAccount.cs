@@ -4,9 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The operating system user that the PostgreSQL binaries run as. It is the silo's own user, or a different user if the
-/// silo runs as root, which PostgreSQL does not allow. The switch uses <c>setpriv</c>, which calls exec and therefore
-/// preserves the process ID.
+/// The operating system user that the PostgreSQL binaries run as. It is normally the silo's own user. If the silo runs
+/// as root, it is a different user, because PostgreSQL cannot run as root. The switch uses <c>setpriv</c>, which calls
+/// exec and therefore preserves the process ID.
 /// </summary>
 internal sealed class ServerAccount
 {
@@ -69,7 +69,9 @@ internal sealed class ServerAccount
         start.Environment["LC_ALL"] = "C";
         if (OperatingSystem.IsWindows())
         {
-            start.CreateNewProcessGroup = true; // Only the silo receives Ctrl-C. It then shuts down PostgreSQL cleanly.
+            // Use a separate process group, so that only the silo receives Ctrl-C. The silo then shuts down PostgreSQL
+            // cleanly.
+            start.CreateNewProcessGroup = true;
         }
 
         return start;

@@ -6,9 +6,9 @@ using Npgsql;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The address of the private PostgreSQL. It is a socket in a folder that only the PostgreSQL user and root can enter
-/// or, on Windows, a loopback port. Both require the password (scram-sha-256). <see cref="ServerAddressFile"/> keeps
-/// the address stable.
+/// The address of the private PostgreSQL. On Unix, it is a socket in a folder that only the PostgreSQL user and root
+/// can enter. On Windows, it is a loopback port. Both require the password (scram-sha-256).
+/// <see cref="ServerAddressFile"/> keeps the address stable.
 /// </summary>
 /// <param name="Host">The socket's folder, or 127.0.0.1.</param>
 internal sealed record ServerAddress(string Host, int Port)
@@ -18,19 +18,21 @@ internal sealed record ServerAddress(string Host, int Port)
     public const string SocketFolderPrefix = "coordinator-";
     private const int SocketPort = 5432; // Used only in the socket's file name.
 
-    // "/.s.PGSQL.5432.lock" is appended, and the full path must not exceed 107 bytes (103 on macOS).
+    // PostgreSQL appends "/.s.PGSQL.5432.lock" to the folder, and the full socket path must not exceed 107 bytes (103
+    // on macOS).
     private const int SocketFolderBytesMax = 80;
 
     public bool IsSocket => Host.StartsWith('/');
 
     /// <summary>
-    /// Whether a silo chose this address. A server that an operator started manually can have a different one.
+    /// Whether a silo chose this address. A PostgreSQL server that an operator started manually can have a different
+    /// address.
     /// </summary>
     public bool IsMadeHere =>
         !IsSocket || Path.GetFileName(Host).StartsWith(SocketFolderPrefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the socket file still exists. The server can keep running after the file was deleted. Always
+    /// Whether the socket file still exists. PostgreSQL can keep running after the file was deleted. Always
     /// <see langword="true"/> for a TCP address.
     /// </summary>
     public bool IsReachable => !IsSocket || File.Exists(SocketPath);
@@ -93,8 +95,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }.ConnectionString;
 
     /// <summary>
-    /// Prepares the address and returns whether a server can be started on it. A missing socket folder is recreated. A
-    /// folder that another user has created in its place is not trusted.
+    /// Prepares the address and returns whether PostgreSQL can be started on it. A missing socket folder is recreated.
+    /// A folder that another user has created in its place is not trusted.
     /// </summary>
     public async Task<bool> PrepareAsync(ServerAccount user, CancellationToken cancellationToken)
     {
@@ -106,8 +108,8 @@ internal sealed record ServerAddress(string Host, int Port)
         string parent = Path.GetDirectoryName(Host)!;
         if (!Directory.Exists(Host) && Directory.Exists(parent))
         {
-            // Create the folder under a random name and then rename it, because another user could create the known
-            // name at the same time.
+            // Create the folder under a random name and then rename it. Another user could create a folder with the
+            // known final name at the same time.
             string fresh = NewFolderName(parent);
             if (!await TryMakeFolderAsync(fresh, user, cancellationToken))
             {
@@ -128,8 +130,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Returns whether any server is listening on this socket. If this cluster's server is not running, the listener
-    /// belongs to another cluster, such as the one that this folder was copied from.
+    /// Returns whether any process is listening on this socket. If this data folder's PostgreSQL is not running, the
+    /// listener belongs to another PostgreSQL cluster, such as the one that this folder was copied from.
     /// </summary>
     public async Task<bool> IsAnsweredAsync(CancellationToken cancellationToken)
     {
@@ -151,8 +153,9 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Deletes the socket and lock file that a killed server left behind. A new server does not start while the process
-    /// ID in the lock file is in use, even by a thread of the silo. Call this method only when no server is running.
+    /// Deletes the socket and lock file that a killed PostgreSQL server left behind. PostgreSQL does not start while
+    /// the process ID in the lock file is in use, even by a thread of the silo. Call this method only when PostgreSQL
+    /// is not running.
     /// </summary>
     public void RemoveLeftOvers()
     {
@@ -188,7 +191,7 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Deletes the socket's folder after the server has stopped. The command runs as the PostgreSQL user, so it cannot
+    /// Deletes the socket's folder after PostgreSQL has stopped. The command runs as the PostgreSQL user, so it cannot
     /// delete anything that another user has put there.
     /// </summary>
     public async Task ReleaseAsync(ServerAccount user)

@@ -6,25 +6,25 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Stores the address of the private PostgreSQL in its data folder. The address stays the same across restarts for as
-/// long as any silo uses the server.
+/// Stores the address of the private PostgreSQL in a file in the data folder. The address stays the same across
+/// restarts for as long as any silo uses PostgreSQL.
 /// </summary>
 /// <remarks>
-/// The file has one line each for the host, the port, the data folder, and the environment in which the server was
-/// started (<see cref="LinuxProcess.Space"/>). Earlier versions read only the leading lines that they know.
+/// The file has one line each for the host, the port, the data folder, and the machine or container in which PostgreSQL
+/// was started (<see cref="LinuxProcess.Space"/>). Earlier versions read only the leading lines that they know.
 /// </remarks>
 internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
 {
     private const string FileName = "postgres.address";
     private readonly string _path = Path.Combine(dataFolder, FileName);
 
-    /// <summary>Returns the recorded address, or chooses and records a new one.</summary>
+    /// <summary>Returns the recorded address of the private PostgreSQL, or chooses and records a new one.</summary>
     /// <param name="clusterFolder">
     /// The PostgreSQL cluster folder. If no address is recorded, the one in its <c>postmaster.pid</c> is used.
     /// </param>
-    /// <param name="mayChange">Whether the address can safely change because no other silo uses the server.</param>
+    /// <param name="mayChange">Whether the address can safely change because no other silo uses PostgreSQL.</param>
     /// <exception cref="StartupException">
-    /// The address is unusable but must not change, or the server runs where this process cannot reach it.
+    /// The address is unusable but must not change, or PostgreSQL runs where this process cannot reach it.
     /// </exception>
     public async Task<ServerAddress> ChooseAsync(
         string clusterFolder, bool mayChange, CancellationToken cancellationToken)

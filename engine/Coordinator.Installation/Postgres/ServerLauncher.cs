@@ -4,9 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Starts, adopts and stops the server of one PostgreSQL cluster. It uses <c>pg_ctl</c>, which starts the server in its
-/// own session, out of reach of Ctrl-C, and drops administrator rights on Windows. Silos that share the server launch
-/// it one at a time and use the same address.
+/// Starts and stops the server of one PostgreSQL cluster, or attaches to it if it is already running. It uses
+/// <c>pg_ctl</c>, which starts the server in its own session so that Ctrl-C does not reach it, and which drops
+/// administrator rights on Windows. Silos that share the server launch it one at a time and use the same address.
 /// </summary>
 internal sealed class ServerLauncher(
     PostgresFolder home, PostgresPrograms programs, ServerAccount user, PostgresOptions options, ILogger logger)
@@ -26,8 +26,9 @@ internal sealed class ServerLauncher(
     private volatile bool _isStarting;
 
     /// <summary>
-    /// Returns a postmaster that is ready and reachable at <paramref name="address"/>. After a cancellation or failure,
-    /// a server may still be running, so call <see cref="StopAsync"/>.
+    /// Starts PostgreSQL or attaches to the running instance, and returns its main process once it is ready and
+    /// reachable at <paramref name="address"/>. After a cancellation or failure, PostgreSQL may still be running, so
+    /// call <see cref="StopAsync"/>.
     /// </summary>
     public async Task<Postmaster> LaunchAsync(ServerAddress address, CancellationToken cancellationToken)
     {
@@ -98,7 +99,7 @@ internal sealed class ServerLauncher(
         return "killed";
     }
 
-    /// <summary>Kills the server as a last resort, without a clean shutdown and with minimal waiting.</summary>
+    /// <summary>Kills PostgreSQL as a last resort, without a clean shutdown and with minimal waiting.</summary>
     public async Task KillAsync()
     {
         using Postmaster? postmaster = await FindStartedAsync();
@@ -126,13 +127,14 @@ internal sealed class ServerLauncher(
         return false;
     }
 
-    // Older versions of Coordinator choose a new address on each start, so link to the actual address if it differs.
+    // Older versions of Coordinator start PostgreSQL at a new address each time. If the actual address differs from the
+    // wanted one, create a symbolic link from the wanted socket to the actual socket.
     private async Task<bool> IsReachedAsync(
         ServerAddress actual, ServerAddress wanted, CancellationToken cancellationToken) =>
         actual.IsReachable && (actual == wanted || await wanted.TryLinkToAsync(actual, user, cancellationToken));
 
     /// <summary>
-    /// Starts the server. Returns <see langword="null"/> on success, or a description of a failure that may be
+    /// Starts PostgreSQL. Returns <see langword="null"/> on success, or a description of a failure that may be
     /// transient.
     /// </summary>
     private async Task<string?> StartAsync(ServerAddress address, CancellationToken cancellationToken)
@@ -144,8 +146,8 @@ internal sealed class ServerLauncher(
                 $"The PostgreSQL cluster in {home.Cluster} is missing. Put it back to let the server continue. If it is lost, restart the server for instructions on how to proceed.");
         }
 
-        // Check this first, because changing the pid file terminates a server that silos in another container may be
-        // using.
+        // Check for PostgreSQL processes in another container before touching the pid file. Changing that file would
+        // terminate a PostgreSQL server that silos in the other container may be using.
         await WaitForOtherContainerAsync(cancellationToken);
         if (PostmasterFile.IsBlank(home.Cluster))
         {
@@ -159,7 +161,8 @@ internal sealed class ServerLauncher(
 
         if (await address.IsAnsweredAsync(cancellationToken))
         {
-            // The listener may be a process of the dead server that is about to exit, so retry.
+            // The listener may be a leftover process of the previous PostgreSQL server that is about to exit, so report
+            // a transient failure.
             return address.Taken().Message;
         }
 
@@ -174,7 +177,8 @@ internal sealed class ServerLauncher(
         _isStarting = true;
         try
         {
-            // Do not cancel pg_ctl, because a server that it has just started cannot be found yet.
+            // Do not cancel pg_ctl. A PostgreSQL process that it has just started has no pid file yet and could not be
+            // found and stopped.
             Task<ProgramResult> start = StartServerAsync(
                 [
                     "start", "-D", PostgresFolder.ClusterName, "-w", "-t", $"{options.StartTimeout.TotalSeconds:0}", "-s",
@@ -185,7 +189,7 @@ internal sealed class ServerLauncher(
                 if (cancellationToken.IsCancellationRequested)
                 {
                     using Postmaster? early = Postmaster.Find(home.Cluster);
-                    early?.Kill(); // Killing is safe, because the server has not served any client yet.
+                    early?.Kill(); // Killing PostgreSQL is safe here, because it has not served any client yet.
                 }
             }
 
@@ -215,8 +219,8 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// Deletes the pid file if it stays blank for the whole timeout, within which a starting server would have filled
-    /// it. If such a server is still alive, its shared memory prevents a second server from starting.
+    /// Deletes the pid file if it stays blank for longer than a starting PostgreSQL server needs to fill it. This is
+    /// safe even if that server is still alive, because its shared memory prevents a second server from starting.
     /// </summary>
     private async Task<string> RemoveBlankPidFileAsync(CancellationToken cancellationToken)
     {
@@ -248,8 +252,7 @@ internal sealed class ServerLauncher(
                 string file = Path.Combine(home.Cluster, PostmasterFile.Name);
                 throw new StartupException(
                     ExitCode.NoPostgres,
-                    $"{file} names process {stale.Pid}, which may be the server of this cluster, but cannot be looked into from "
-                    + "here. If it is, stop it; if it is not, delete the file.");
+                    $"{file} names process {stale.Pid}, which may be the server of this PostgreSQL cluster but cannot be inspected from here. If that process is the server, stop it. Otherwise, delete the file.");
             default:
                 break;
         }
@@ -265,8 +268,8 @@ internal sealed class ServerLauncher(
         string log = File.Exists(home.StartLog) ? File.ReadAllText(home.StartLog) : "";
         using Postmaster? other = Postmaster.Find(home.Cluster);
 
-        // Retry in these cases. The backends of a killed postmaster exit shortly, and another silo may have started the
-        // server first.
+        // Report a transient failure in two cases: another silo started PostgreSQL first, or the backends of a killed
+        // postmaster still hold the shared memory. Those backends exit shortly.
         if (other is not null || log.Contains("shared memory", StringComparison.Ordinal))
         {
             return log.Trim();
@@ -309,9 +312,9 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// Runs <c>pg_ctl start</c> in its own session. A signal from a terminal or supervisor to the silo's process group
-    /// must not kill <c>pg_ctl</c>. The forked server would be orphaned, and cannot be found until it has written its
-    /// pid file.
+    /// Runs <c>pg_ctl start</c> in its own session, so that a signal to the silo's process group does not kill
+    /// <c>pg_ctl</c>. Otherwise, the PostgreSQL process that it forked would be orphaned and could not be found until
+    /// it had written its pid file.
     /// </summary>
     private Task<ProgramResult> StartServerAsync(string[] arguments)
     {
@@ -320,7 +323,8 @@ internal sealed class ServerLauncher(
         {
             _processes.HoldBy(start);
             start.ArgumentList.Insert(0, start.FileName);
-            start.FileName = "setsid"; // Part of util-linux, like setpriv. It calls exec.
+            // The setsid program is part of util-linux, like setpriv. It calls exec, so the process ID is preserved.
+            start.FileName = "setsid";
         }
 
         return ChildProgram.RunAsync(start, CancellationToken.None, leavesServer: true);

@@ -19,14 +19,14 @@ internal sealed class ServerProcessesLock(string folder)
     private readonly string _path = Path.Combine(folder, "postgres.server");
 
     /// <summary>
-    /// The file that records where the processes run (<see cref="LinuxProcess.Space"/>). It is separate because a
-    /// locked file cannot be read.
+    /// The file that records the machine or container in which the PostgreSQL processes run
+    /// (<see cref="LinuxProcess.Space"/>). It is separate from the lock file, because a locked file cannot be read.
     /// </summary>
     private readonly string _spacePath = Path.Combine(folder, "postgres.server.space");
 
     /// <summary>
-    /// Whether server processes are running in another container. PostgreSQL itself detects leftover processes in this
-    /// container.
+    /// Whether PostgreSQL processes of this cluster are running in another container. Leftover processes in this
+    /// container are detected by PostgreSQL itself.
     /// </summary>
     public bool AreElsewhere => OperatingSystem.IsLinux() && IsHeld && DurableFile.Read(_spacePath) != LinuxProcess.Space;
 
@@ -46,7 +46,8 @@ internal sealed class ServerProcessesLock(string folder)
         string program = start.FileName;
         start.FileName = "flock"; // Part of util-linux, like setsid and setpriv.
 
-        // Use a shared lock, because a harmless process of the previous server may still be holding it.
+        // Use a shared lock, because a harmless leftover process of the previous PostgreSQL server may still be holding
+        // the lock.
         foreach (string argument in (string[])[program, _path, "-n", "-s"])
         {
             start.ArgumentList.Insert(0, argument);

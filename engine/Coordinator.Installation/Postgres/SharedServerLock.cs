@@ -4,12 +4,12 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Represents one silo's use of a PostgreSQL server that several local silos share. It is held as a file lock, so the
-/// use ends if the silo dies.
+/// Registers one silo as a user of a PostgreSQL server that several local silos share. The registration is a file lock,
+/// so it ends if the silo dies.
 /// </summary>
 /// <remarks>
-/// Invariant: the silo that ends the last use is informed of that, and no new use begins until it disposes this object,
-/// so it has time to stop the server.
+/// Invariant: the last silo to unregister learns that it was the last. No other silo can register until that silo
+/// disposes this object, which gives it time to stop PostgreSQL.
 /// </remarks>
 internal sealed class SharedServerLock : IDisposable
 {
@@ -27,12 +27,15 @@ internal sealed class SharedServerLock : IDisposable
     }
 
     /// <summary>
-    /// Whether this is the only use of the server. If so, no other use can begin before <see cref="ShareAsync"/> is
-    /// called.
+    /// Whether this silo is the only user of the PostgreSQL server. If so, no other silo can start using it before
+    /// <see cref="ShareAsync"/> is called.
     /// </summary>
     public bool IsOnly { get; private set; }
 
-    /// <summary>Begins a use, waiting if the previous last user is still stopping the server.</summary>
+    /// <summary>
+    /// Registers this silo as a user of the PostgreSQL server. Waits if another silo is still starting or stopping the
+    /// server.
+    /// </summary>
     /// <param name="folder">The parent of the PostgreSQL folder.</param>
     public static Task<SharedServerLock> BeginAsync(string folder, CancellationToken cancellationToken)
     {
@@ -45,26 +48,27 @@ internal sealed class SharedServerLock : IDisposable
     }
 
     /// <summary>
-    /// Prevents any use of the server until the result is disposed. Returns <see langword="null"/> if the server is in
-    /// use.
+    /// Prevents any silo from using the PostgreSQL server until the result is disposed. Returns <see langword="null"/>
+    /// if the server is in use.
     /// </summary>
     public static IDisposable? TryKeepUnused(string folder) => FileLock.TryTake(Path.Combine(folder, FileName));
 
-    /// <summary>Allows other silos to begin using the server.</summary>
+    /// <summary>Allows other silos to start using the PostgreSQL server.</summary>
     public async Task ShareAsync()
     {
         if (IsOnly)
         {
             Dispose();
 
-            // Do not cancel this wait, because that would leave a server running without a user.
+            // Do not cancel this wait, because that would leave PostgreSQL running with no silo responsible for
+            // stopping it.
             _lock = await FileLock.ShareAsync(_path, CancellationToken.None);
         }
     }
 
     /// <summary>
-    /// Ends this use. Returns <see langword="true"/> if it was the last one, in which case the caller must stop the
-    /// server.
+    /// Unregisters this silo as a user of the PostgreSQL server. Returns <see langword="true"/> if it was the last
+    /// user, in which case the caller must stop PostgreSQL.
     /// </summary>
     public bool End()
     {
@@ -72,8 +76,9 @@ internal sealed class SharedServerLock : IDisposable
         {
             if (!IsOnly && _lock is not null)
             {
-                // If several silos exit at once, the last to release its lock either gets the exclusive lock or finds
-                // it held by the silo that stops the server.
+                // Release the shared lock and then try to take the exclusive lock. If several silos exit at once, the
+                // last to release either gets the exclusive lock or finds that another silo has taken it and is
+                // stopping PostgreSQL.
                 _lock.Dispose();
                 _lock = FileLock.TryTake(_path);
                 IsOnly = _lock is not null;

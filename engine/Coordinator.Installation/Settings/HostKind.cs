@@ -9,6 +9,8 @@ internal enum HostKind
     /// <summary>All peers run in one process, without other silos.</summary>
     Embedded,
 
-    /// <summary>Peers run on a fixed list of silos, each with its own database and links to the others.</summary>
+    /// <summary>
+    /// Peers run on a fixed list of silos. Each silo has its own database and connects directly to the other silos.
+    /// </summary>
     Cluster,
 }

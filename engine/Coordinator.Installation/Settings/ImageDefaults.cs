@@ -5,8 +5,9 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// The default settings of the container image. On a new volume, the silo enables security automatically. A volume from
-/// an earlier image is served as before, without TLS. With an external PostgreSQL, the normal defaults apply.
+/// The default settings of the container image. On a new volume, the silo enables security automatically. A volume that
+/// an earlier image initialized keeps its previous defaults, without TLS. With an external PostgreSQL, the defaults for
+/// running outside a container apply.
 /// </summary>
 /// <remarks>
 /// Invariant: omitting a setting never makes a secured volume insecure, because a file in the volume records how it was
@@ -38,7 +39,8 @@ internal sealed class ImageDefaults
             : DataFolder.InContainer(image[$"{Always}:DataFolder"]!, programFolder);
         ImageVolume.Check(_folder);
 
-        // Treat a marker file that a power failure has emptied as that of a new volume, which is the secure choice.
+        // The marker file records how the volume was initialized. If a power failure has emptied the file, treat the
+        // volume as new, because that selects the secure defaults.
         bool isFormer = File.Exists(Note) ? File.ReadAllText(Note).Trim() == FormerVolume : FolderLock.WasTaken(_folder);
         bool? isOpen = bool.TryParse(SettingText.Clean(Given(given, "AllowInsecure")), out bool value) ? value : null;
         bool hasDatabase = !string.IsNullOrWhiteSpace(given.GetConnectionString(StorageOptions.SectionName));
@@ -74,8 +76,8 @@ internal sealed class ImageDefaults
     }
 
     /// <summary>
-    /// Records in the volume how it was initialized. Call this method before the silo first uses the folder, because a
-    /// used folder without the record is attributed to an earlier image.
+    /// Records in the volume which defaults it was initialized with. Call this method before the silo first uses the
+    /// folder, because a used folder without this record is assumed to come from an earlier image.
     /// </summary>
     /// <exception cref="StartupException">The volume is not writable.</exception>
     public void Keep()

@@ -18,7 +18,8 @@ internal static class RedactedArguments
         if (word.StartsWith("--", StringComparison.Ordinal))
             return word.Split('=')[0] is var name && name.Contains('@', StringComparison.Ordinal) ? Hidden : name;
 
-        // Hide all later arguments, because the shell splits an unquoted value at its spaces.
+        // Hide every argument that follows an option with a secret value, because the shell splits an unquoted value at
+        // its spaces.
         bool followsSecret = words.Take(at).Any(before =>
             Secrets.Any(secret => before.Contains(secret, StringComparison.OrdinalIgnoreCase)));
         return followsSecret || word.AsSpan().IndexOfAny('=', '@', ';') >= 0 ? Hidden : word;

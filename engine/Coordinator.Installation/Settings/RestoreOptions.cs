@@ -8,7 +8,10 @@ namespace Coordinator.Installation;
 /// The absolute path of the only group's snapshot file, or of a folder with one file per group.
 /// </param>
 /// <param name="Floor">The minimum initial log index and revision.</param>
-/// <param name="HoldBack">The grace period, or <see langword="null"/> for the longest possible hold time.</param>
+/// <param name="HoldBack">
+/// The grace period after the restore, during which no locks are granted. If <see langword="null"/>, it is the longest
+/// time for which a former holder can still use a lock.
+/// </param>
 internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBack)
 {
     private const string Pattern = "*.snapshot";

@@ -77,7 +77,7 @@ internal static class SiloConfiguration
             misread = string.Join(", ", new ConfigurationBuilder().AddJsonStream(new MemoryStream(content)).Build().AsEnumerable()
                 .Where(setting => setting.Value?.Contains('\uFFFD') == true).Select(setting => setting.Key));
         }
-        // The configuration loader reports these errors.
+        // Ignore these errors here, because the configuration loader reports them when it reads the file.
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException)
         {
             return;
@@ -94,7 +94,8 @@ internal static class SiloConfiguration
         while (cause is not JsonException && cause.InnerException is { } inner)
             cause = inner;
 
-        // The parser's positions are zero-based. Its message repeats them, so that part is removed.
+        // The JSON parser reports zero-based positions. Show them as one-based, and remove the zero-based values from
+        // the parser's message.
         string place = cause is JsonException { LineNumber: { } line, BytePositionInLine: { } at } ? $", line {line + 1}, character {at + 1}" : "";
         string what = cause.Message.Split(" LineNumber:")[0];
         return new StartupException(ExitCode.BadOptions, $"{file}{place}: {what}", context.Exception);

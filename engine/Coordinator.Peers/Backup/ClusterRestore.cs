@@ -4,7 +4,7 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains.Backup;
 
 /// <summary>
-/// The snapshot files and settings from which a new cluster is restored, with one file per group (rule 19).
+/// The snapshot files and settings from which a new cluster is restored, with one file per group (safety rule 19).
 /// </summary>
 public sealed record ClusterRestore
 {
@@ -16,23 +16,25 @@ public sealed record ClusterRestore
     }
 
     /// <summary>
-    /// The minimum initial log index and revision of each group. The operator sets it when values above those in the
-    /// files were issued.
+    /// The minimum initial log index and revision of each restored group. The operator sets it with <c>--floor</c> if
+    /// the original cluster issued fencing tokens or revisions that are higher than those in the snapshot files.
     /// </summary>
     public long Floor { get; init; }
 
     /// <summary>
-    /// The grace period during which the restored cluster grants nothing, or <see langword="null"/> to use
-    /// <see cref="LongestHold"/>.
+    /// The grace period after the restore, during which the cluster grants no locks or other resources, or
+    /// <see langword="null"/> to use <see cref="LongestHold"/>.
     /// </summary>
     public TimeSpan? HoldBack { get; init; }
 
     /// <summary>
-    /// The default grace period, which is the longest time that a former holder can still act on a grant.
+    /// The default grace period after a restore. It is the longest time for which a client of the original cluster can
+    /// still use a lock that it held.
     /// </summary>
     /// <remarks>
-    /// Sessions and leases with any allowed TTL may have started after a file was written, so the longest TTL in the
-    /// file is not a safe bound. An operator who knows a lower bound can set <see cref="HoldBack"/>.
+    /// Sessions and leases with any allowed TTL may have started after a snapshot file was written, so the longest TTL
+    /// in the file is not a safe limit. An operator who knows that a shorter period is safe can set
+    /// <see cref="HoldBack"/>.
     /// </remarks>
     public static TimeSpan LongestHold => Contracts.Limits.TtlMax + Contracts.Limits.LockDelayMax;
 
@@ -48,18 +50,22 @@ public sealed record ClusterRestore
             : Files.Select(Unfit).FirstOrDefault(Is));
 
     /// <summary>
-    /// Returns the initial log index and revision of all groups. The value exceeds every value that the previous groups
-    /// can have issued, because a group appends at most one entry per microsecond.
+    /// Returns the initial log index and revision of all restored groups. The value exceeds every index and revision
+    /// that the original cluster can have issued, because it is at least the current time in microseconds and a group
+    /// appends at most one entry per microsecond.
     /// </summary>
     internal long StartAt(DateTimeOffset now) => Math.Max(HighestInFiles + 1, Math.Max(MicrosecondsOf(now), Floor));
 
     /// <summary>
-    /// Returns <see cref="StartAt"/> after checking that the clock or the floor is ahead of the files. If the clock is
-    /// not ahead, it is either slow or the previous group started above it. The time is then no upper bound for the
-    /// tokens that were issued after the files were written.
+    /// Returns <see cref="StartAt"/> after checking that the current time in microseconds or <see cref="Floor"/>
+    /// exceeds every index and revision in the snapshot files.
     /// </summary>
+    /// <remarks>
+    /// If the time is not higher, either the clock is behind or the original cluster started at a higher index. In both
+    /// cases, fencing tokens that were issued after the files were written can exceed the time.
+    /// </remarks>
     /// <exception cref="GroupStartException">
-    /// Neither the clock nor the floor is above the highest index or revision in the files.
+    /// Neither the time nor <see cref="Floor"/> exceeds the highest index or revision in the files.
     /// </exception>
     internal long SafeStartAt(DateTimeOffset now) => MicrosecondsOf(now) > HighestInFiles || Floor > HighestInFiles
         ? StartAt(now)
@@ -94,8 +100,8 @@ public sealed record ClusterRestore
     }
 
     /// <summary>
-    /// Checks that every key in the file maps to the file's group. With a different group count, names would be routed
-    /// to groups that do not have their state (rule 21).
+    /// Checks that every key in the file maps to the file's group. With a different group count, requests would be
+    /// routed to a group that does not contain the requested key or lock (safety rule 21).
     /// </summary>
     private static string? Foreign(SnapshotFile file, int groups) =>
         StateContents.KeyOfOtherGroup(file.State, groups) is { } key

@@ -4,8 +4,8 @@ using Coordinator.Replica;
 namespace Coordinator.Grains.Backup;
 
 /// <summary>
-/// The result of a request for a group's snapshot, which is either the snapshot or an error. Disposing the result
-/// allows the next snapshot to be taken.
+/// The result of a request for a group's snapshot, which is either the snapshot or an error. A silo handles one
+/// snapshot at a time, so dispose the result to allow the next request.
 /// </summary>
 /// <param name="state">The snapshot, or <see langword="null"/> if the request was rejected.</param>
 public sealed class SavedGroup(ErrorCode error, string message, SavedState? state, Action? free = null) : IDisposable

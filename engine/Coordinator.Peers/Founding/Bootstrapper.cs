@@ -8,10 +8,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>
-/// Creates a cluster after the host's checks pass (rule 1). Invariant: one transaction stores all first peers of a
-/// database, after any durability markers for them. Markers that a crash leaves behind do not block the next attempt.
-/// </summary>
+/// <summary>Creates a new cluster after the host has checked that none exists (safety rule 1).</summary>
+/// <remarks>
+/// Invariant: all initial peers of a database are stored in one transaction. Their durability markers, if any, are
+/// written before that transaction. Markers that remain after a crash do not block the next attempt.
+/// </remarks>
 internal sealed class Bootstrapper(int groups, StateSettings state, ClusterRestore? restore, WitnessOptions witness, ILogger log)
 {
     /// <summary>Creates the cluster in a database that all peers share.</summary>
@@ -29,12 +30,17 @@ internal sealed class Bootstrapper(int groups, StateSettings state, ClusterResto
         return (clusterId, peers);
     }
 
-    /// <summary>Plans a cluster with a database for each peer. Storing the first part commits the plan.</summary>
+    /// <summary>
+    /// Creates the bootstrap record for a cluster in which each peer has its own database. The record becomes final
+    /// when the first database stores it together with its peers.
+    /// </summary>
     public ClusterBootstrap Plan(IReadOnlyList<(string Silo, Guid StorageId)> silos, DateTimeOffset now) => restore is not null
         ? RestoredBootstrap.Create(restore, silos, now)
         : GroupBootstrap.ToWire(GroupBootstrap.Create(groups, group => GroupBootstrap.LocationsOf(silos, group), state, now));
 
-    /// <summary>Stores one database's peers together with the plan, and returns the updated silo row.</summary>
+    /// <summary>
+    /// Stores the initial peers of one database together with the bootstrap record, and returns the updated silo row.
+    /// </summary>
     public async Task<StoredSilo> StorePartAsync(
         PeerDatabase database, StoredSilo silo, ClusterBootstrap plan, IReadOnlyList<NewPeer> peers, CancellationToken cancellationToken)
     {

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Creates the initial peers of a silo in a cluster, one per group (rule 1).</summary>
+/// <summary>Creates the initial peers of a silo in a cluster, one per group (safety rule 1).</summary>
 /// <remarks>
 /// Each silo first stores a random storage ID. The silo whose ID sorts first bootstraps the cluster once it reaches all
 /// other silos and none of them knows of a cluster. The initial state lists the storage IDs that the silos reported. An
@@ -33,7 +33,7 @@ internal sealed partial class ClusterFounding(
 
     private bool _isFounder;
 
-    /// <summary>The reason why the bootstrap is waiting, for the status page.</summary>
+    /// <summary>A message for the status page that explains what the cluster bootstrap is waiting for.</summary>
     public string Waiting { get; private set; } = "";
 
     /// <summary>
@@ -62,8 +62,8 @@ internal sealed partial class ClusterFounding(
     }
 
     /// <summary>
-    /// Prevents a completed restore from running again on the next start. A restore is allowed only if the database is
-    /// empty, or if it contains its part of the same restore and no group has had a leader yet.
+    /// Prevents a completed restore from running again on the next start. A restore is allowed in two cases: the
+    /// database is empty, or the same restore has already stored its peers there and no group has had a leader yet.
     /// </summary>
     /// <exception cref="GroupStartException">The restore is not allowed.</exception>
     public async Task RefuseSecondRestoreAsync(CancellationToken cancellationToken)
@@ -89,8 +89,8 @@ internal sealed partial class ClusterFounding(
             Restore = _restore,
             TimeUs = time.GetUtcNow().ToUnixTimeMilliseconds() * 1000,
         };
-        // Report only a storage ID that is already stored, because it must survive a restart. Without it, no silo can
-        // bootstrap the cluster.
+        // Report the storage ID only after it is stored, because it must survive a restart. No silo can bootstrap the
+        // cluster until this silo reports its storage ID.
         if (_stored is { } stored && ProblemOfFounding is null)
             answer.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
         answer.Silos.AddRange(_silos);
@@ -124,7 +124,10 @@ internal sealed partial class ClusterFounding(
         }
     }
 
-    /// <summary>Adds a peer of any group. Adding the first peer also joins the database to the cluster.</summary>
+    /// <summary>
+    /// Stores a new peer of any group in this silo's database. If it is the first peer there, the database also becomes
+    /// part of the cluster.
+    /// </summary>
     /// <param name="add">
     /// Stores the peer. Its argument is the cluster data to store with the peer, or <see langword="null"/> if the
     /// database already belongs to the cluster.
@@ -175,8 +178,8 @@ internal sealed partial class ClusterFounding(
     }
 
     /// <summary>
-    /// Returns this silo's initial peers. The list is empty if the silo has none, or if they were created for a
-    /// database that it no longer has.
+    /// Returns the peers that the bootstrap record assigns to this silo. The list is empty if the record assigns none,
+    /// or if the silo's database has since been emptied or replaced.
     /// </summary>
     /// <exception cref="GroupStartException">
     /// The silo's restore options differ from those that the cluster was created with.
@@ -198,7 +201,8 @@ internal sealed partial class ClusterFounding(
             : throw GroupStartException.OtherGroups(cluster.Groups, options.Groups, isStoredHere: true);
     }
 
-    // Rule 21: with a different group count, names would map to groups that do not have their state.
+    // The group count must match. Otherwise, requests would be routed to a group that does not contain the requested
+    // key or lock (safety rule 21).
     private ClusterBootstrap Checked(ClusterBootstrap bootstrap) => GroupBootstrap.GroupsOf(bootstrap) == options.Groups
         ? bootstrap
         : throw GroupStartException.OtherGroups(GroupBootstrap.GroupsOf(bootstrap), options.Groups, isStoredHere: false);

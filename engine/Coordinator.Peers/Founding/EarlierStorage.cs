@@ -4,10 +4,13 @@ using Coordinator.Peers.Storage;
 
 namespace Coordinator.Peers;
 
-/// <summary>Checks the durability markers for evidence that this silo's peers were stored before.</summary>
+/// <summary>
+/// Checks the durability markers, which are stored outside the database, for evidence that this silo has stored peers
+/// before.
+/// </summary>
 /// <remarks>
-/// Invariant: an emptied or replaced database never becomes a new cluster automatically. The old data may still exist,
-/// and its lock holders may still be running.
+/// Invariant: a new cluster is never bootstrapped automatically in a database that was emptied or replaced. The old
+/// data may still exist, and the lock holders of the old cluster may still be running.
 /// </remarks>
 internal static class EarlierStorage
 {
@@ -23,8 +26,8 @@ internal static class EarlierStorage
         : null;
 
     /// <summary>
-    /// Performs the check of <see cref="ProblemOfFounding"/> when each peer has its own database and the durability
-    /// markers are rows in the grain directory's database.
+    /// Performs the same check as <see cref="ProblemOfFounding"/> for a host in which each peer has its own database.
+    /// In that host, the durability markers are rows in the database of the Orleans grain directory.
     /// </summary>
     public static async Task<string?> ProblemOfFoundingAsync(WitnessOptions witness, bool restores, CancellationToken cancellationToken) =>
         !restores && !witness.TrustStorage && witness.KnowPromisesAsync is { } know && await know(cancellationToken)
@@ -32,8 +35,8 @@ internal static class EarlierStorage
             : null;
 
     /// <summary>
-    /// Returns the reason why an embedded host must not run the stored cluster, or <see langword="null"/> if the host
-    /// has run it before or has no durability markers.
+    /// Returns the reason why an embedded host must not run the cluster that it found in the database. Returns
+    /// <see langword="null"/> if the host has run that cluster before or has no durability markers.
     /// </summary>
     public static string? ProblemOf(StoredCluster stored, WitnessOptions witness)
     {
@@ -55,7 +58,8 @@ internal static class EarlierStorage
     {
         try
         {
-            // A marker without any write comes from an interrupted bootstrap that no other peer has seen.
+            // A durability marker that records no write was left by an interrupted bootstrap. No other peer has seen
+            // that storage, so it does not count.
             return new WitnessFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
         }
         catch (CorruptRowException)

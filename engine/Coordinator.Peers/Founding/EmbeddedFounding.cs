@@ -6,7 +6,7 @@ namespace Coordinator.Peers;
 
 /// <summary>
 /// Creates or loads the peers of the embedded host. On the first start, one transaction creates the peers of all groups
-/// in the host's database (rule 1).
+/// in the host's database (safety rule 1).
 /// </summary>
 internal static class EmbeddedFounding
 {
@@ -32,8 +32,8 @@ internal static class EmbeddedFounding
             }
             if (stored.Groups != options.Groups)
                 throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
-            // A peer that recovered from data loss on another machine has a storage ID that this machine has never
-            // seen.
+            // A peer gets a new storage ID when it recovers from data loss, which may have happened on another machine.
+            // If such recovery is enabled, compare the cluster ID instead of the storage IDs.
             string? problem = options.Witness.Renews
                 ? KnownCluster.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
                 : EarlierStorage.ProblemOf(stored, options.Witness);

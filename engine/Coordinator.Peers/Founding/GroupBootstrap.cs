@@ -13,7 +13,7 @@ using Google.Protobuf;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Creates the initial state of each group (rule 1). All peers of a group start from the same snapshot, which lists
+/// Creates the initial state of each group (safety rule 1). All peers of a group start from the same snapshot, which lists
 /// each peer ID with its random storage ID.
 /// </summary>
 internal static class GroupBootstrap
@@ -21,8 +21,11 @@ internal static class GroupBootstrap
     /// <summary>The term before the first election.</summary>
     public static readonly Term FirstTerm = new(1);
 
-    /// <param name="locationsOf">Returns the silos and storage ids of a group's peers.</param>
-    /// <param name="restore">What the groups are made of; null: of nothing.</param>
+    /// <summary>Creates the ID and the initial peers of a new cluster.</summary>
+    /// <param name="locationsOf">Returns the silo and storage ID of each peer of a group.</param>
+    /// <param name="restore">
+    /// The snapshot files to restore the groups from, or <see langword="null"/> to create empty groups.
+    /// </param>
     public static (Guid ClusterId, IReadOnlyList<NewPeer> Peers) Create(
         int groups, Func<int, (string Silo, Guid StorageId)[]> locationsOf, StateSettings settings, DateTimeOffset now,
         ClusterRestore? restore = null)
@@ -34,7 +37,7 @@ internal static class GroupBootstrap
             membership => restore?.Make(membership, index, FirstTerm) ?? Empty(settings, membership, index)))]);
     }
 
-    /// <summary>Places all peers of a group in one silo, each with a random storage id.</summary>
+    /// <summary>Places all peers of a group in one silo, each with a random storage ID.</summary>
     public static (string Silo, Guid StorageId)[] LocationsIn(string siloId, int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
@@ -48,8 +51,8 @@ internal static class GroupBootstrap
         [.. silos.Select(silo => (silo.Silo, StorageIdOf(silo.StorageId, group)))];
 
     /// <summary>
-    /// Derives the storage ID of a silo's initial peer in a group from the silo's random storage ID. An emptied
-    /// database therefore gets new IDs in all groups.
+    /// Derives the storage ID of a silo's initial peer in a group from the silo's random storage ID. If the database is
+    /// emptied, the silo gets a new random ID, so its peers in all groups get new storage IDs too.
     /// </summary>
     public static Guid StorageIdOf(Guid silo, int group)
     {
@@ -90,7 +93,7 @@ internal static class GroupBootstrap
     public static bool IsUntouched(Term term, long lastIndex, long snapshotIndex) =>
         term == FirstTerm && lastIndex == snapshotIndex;
 
-    /// <summary>The form in which silos tell each other how the cluster was founded.</summary>
+    /// <summary>Converts a new cluster to the bootstrap record that silos send to each other.</summary>
     public static ClusterBootstrap ToWire((Guid ClusterId, IReadOnlyList<NewPeer> Peers) cluster)
     {
         NewPeer[] first = [.. cluster.Peers.DistinctBy(peer => peer.Key.Group)];
@@ -156,9 +159,9 @@ internal static class GroupBootstrap
     public static Guid RandomId() => new(RandomNumberGenerator.GetBytes(16));
 
     /// <summary>
-    /// Returns the initial log index and revision, which is the time in microseconds. A database that was deleted and
-    /// recreated must not reissue a fencing token or revision (rule 19), so callers pass the latest time of all known
-    /// clocks.
+    /// Returns the initial log index and revision of a new group, which is the given time in microseconds. A database
+    /// that was deleted and recreated must not reissue a fencing token or revision (safety rule 19). Callers therefore
+    /// pass the latest time that any server or database has reported.
     /// </summary>
     private static long StartAt(DateTimeOffset now) => now.ToUnixTimeMilliseconds() * 1000;
 

@@ -14,8 +14,8 @@ internal static class KnownCluster
     private const string FileName = "cluster.id";
 
     /// <summary>
-    /// Returns the reason why the stored cluster must not run here, or <see langword="null"/> if it is the recorded
-    /// cluster, none is recorded, or the operator has overridden the check.
+    /// Returns the reason why the cluster in the database must not run on this machine. Returns <see langword="null"/>
+    /// if its ID matches the recorded cluster ID, if no ID is recorded, or if the operator has overridden the check.
     /// </summary>
     /// <param name="isRestored">Whether an operator restored the cluster from snapshot files.</param>
     public static string? Problem(WitnessOptions witness, Guid stored, bool isRestored) =>

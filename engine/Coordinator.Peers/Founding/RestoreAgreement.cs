@@ -6,7 +6,7 @@ namespace Coordinator.Peers;
 /// Compares a silo's restore options with those of another silo or of an existing cluster, and describes any
 /// difference.
 /// </summary>
-/// <remarks>Invariant: a silo takes part only in the restore that its own operator requested.</remarks>
+/// <remarks>Invariant: a silo takes part in a restore only if it was started with the same restore options.</remarks>
 internal static class RestoreAgreement
 {
     /// <summary>
@@ -22,7 +22,8 @@ internal static class RestoreAgreement
     /// Returns the reason why a silo cannot join an existing cluster, or <see langword="null"/> if it can.
     /// </summary>
     /// <param name="isListed">
-    /// Whether the silo must create its own initial peers. If not, it runs without peers and needs no snapshot files.
+    /// Whether the bootstrap record assigns initial peers to the silo. A silo without initial peers needs no snapshot
+    /// files.
     /// </param>
     public static string? With(ClusterBootstrap cluster, RestoreOrder? own, bool isListed)
     {
@@ -39,7 +40,8 @@ internal static class RestoreAgreement
     }
 
     /// <summary>
-    /// Returns the message of a silo that has no snapshot files and waits for another silo to finish the restore.
+    /// Returns the status message for a silo that has no snapshot files and is waiting for another silo to finish the
+    /// restore.
     /// </summary>
     /// <param name="databases">The databases that have no peers yet.</param>
     public static string Lacking(ClusterBootstrap cluster, IEnumerable<string> databases) =>

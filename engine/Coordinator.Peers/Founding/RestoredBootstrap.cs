@@ -15,7 +15,7 @@ namespace Coordinator.Peers;
 /// </summary>
 /// <remarks>
 /// Invariant: a silo creates its peers only if its initial state is byte-for-byte identical to that of the
-/// bootstrapping silo (rule 9).
+/// bootstrapping silo (safety rule 9).
 /// </remarks>
 internal static class RestoredBootstrap
 {

@@ -4,12 +4,12 @@ using Coordinator.Grains;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Waits for an acquire to be granted, and cancels the wait in the log when it times out or the caller disconnects
-/// (rule 16).
+/// Waits for an acquire request to be granted. If the wait times out or the caller disconnects, cancels the wait
+/// through the Raft log (safety rule 16).
 /// </summary>
 /// <remarks>
-/// Invariants: a caller receives "not acquired" only after the log has canceled the wait. An abandoned acquire that
-/// cannot be retried leaves no wait or grant behind.
+/// Invariants: a caller receives "not acquired" only after the cancellation is committed. An abandoned request that
+/// cannot be retried leaves no queued wait or held lock behind.
 /// </remarks>
 /// <param name="propose">Proposes a command to the local or remote leader.</param>
 /// <param name="runInBackground">Tracks work that outlives its request.</param>
@@ -23,18 +23,18 @@ internal sealed class GrantWaiter(
 {
     private static readonly TimeSpan CancelRetry = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Waits for the outcome of an acquire.</summary>
+    /// <summary>Waits for the outcome of an acquire request.</summary>
     /// <param name="acquire">The command, which has already been submitted.</param>
     /// <param name="leader">
-    /// The peer to notify when the caller stops waiting, or <see langword="null"/> to notify none.
+    /// The peer to notify when the caller stops waiting, or <see langword="null"/> if no peer needs to be notified.
     /// </param>
     /// <param name="startedAt">The timestamp at which the request arrived. The wait time is measured from it.</param>
     public async Task<CommandAnswer> WaitAsync(
         Command acquire, CommandFuture future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
         CommandAnswer answer = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
-        // The replica stopped or installed a snapshot while the wait was in the log. Without a request ID the caller
-        // cannot resume the wait, so cancel it.
+        // The replica stopped or installed a snapshot while the request was queued for the lock. Without a request ID,
+        // the caller cannot resume waiting, so cancel the queued request.
         if (acquire.RequestId == 0 && IsLostWait(answer, future))
             runInBackground(AbandonAsync(acquire, future));
         return answer;
@@ -45,8 +45,9 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            // The replica completes the future only when the outcome is known, so that the acquire can be undone. The
-            // caller must still get a timely response.
+            // The replica leaves the future pending until it knows the outcome, because undoing the acquire request
+            // requires that outcome. The caller cannot wait that long, so report an unknown outcome after the decision
+            // timeout and clean up in the background.
             if (acquire.RequestId == 0 && !await IsKnownInTimeAsync(future, abandoned))
             {
                 runInBackground(AbandonAsync(acquire, future));
@@ -75,7 +76,7 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <summary>Waits until the acquire is decided or queued in the log.</summary>
+    /// <summary>Waits until the acquire request has a final outcome or has joined the lock's wait queue.</summary>
     /// <returns><see langword="false"/> if neither happens within the decision timeout.</returns>
     private async Task<bool> IsKnownInTimeAsync(CommandFuture future, CancellationToken abandoned)
     {
@@ -90,7 +91,10 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <summary>Cancels an abandoned acquire that cannot be retried, and releases its grant if there is one.</summary>
+    /// <summary>
+    /// Cancels an acquire request that its caller abandoned and cannot retry. Releases the lock if the request was
+    /// already granted.
+    /// </summary>
     private async Task AbandonAsync(Command acquire, CommandFuture future)
     {
         try
@@ -101,17 +105,19 @@ internal sealed class GrantWaiter(
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // The silo is stopping. The grant is released when its session ends.
+            // The silo is stopping. If the lock was granted, it is released when the caller's session ends.
         }
     }
 
     /// <summary>
-    /// Cancels the wait, and returns once the log has decided whether the cancellation or a grant came first.
+    /// Cancels a waiting acquire request. Returns once the Raft log shows whether the request was canceled or was
+    /// granted first.
     /// </summary>
     private async Task<CommandAnswer> EndWaitAsync(
         Command acquire, CommandFuture future, bool releaseIfGranted, CancellationToken abandoned)
     {
-        // A log index identifies this acquire only after it is decided or queued.
+        // The cancel command may have to identify the acquire request by its log index. That index is known only after
+        // the request has been decided or queued.
         await Task.WhenAny(future.Answer, future.Queued).WaitAsync(abandoned);
         if (future.Answer.IsCompleted && !IsLostWait(await future.Answer, future))
             return await future.Answer;
@@ -135,7 +141,10 @@ internal sealed class GrantWaiter(
         }
     }
 
-    /// <summary>Returns whether the replica that queued the wait has lost track of its outcome.</summary>
+    /// <summary>
+    /// Returns whether the acquire request was queued and its replica then reported an unknown outcome, so that the
+    /// request may still be waiting.
+    /// </summary>
     private static bool IsLostWait(CommandAnswer answer, CommandFuture future) =>
         answer.Result.Error == ErrorCode.OutcomeUnknown && future.Answer.IsCompleted && future.Queued.IsCompleted;
 
@@ -176,8 +185,8 @@ internal sealed class GrantWaiter(
             case Outcome.Cancelled:
                 return NotAcquired(acquire, cancelled);
             default:
-                // The cancel found no wait and no grant. The acquire ended earlier, and its own response has the
-                // outcome.
+                // The cancel command found neither a queued request nor a granted lock. The acquire request therefore
+                // ended earlier, and its own response contains the outcome.
                 return await future.Answer.WaitAsync(abandoned);
         }
     }
@@ -194,20 +203,21 @@ internal sealed class GrantWaiter(
         var back = new Command { SessionId = acquire.SessionId, Caller = acquire.Caller, Identity = acquire.Identity };
         if (granted.Holds > 0)
         {
-            // A reentrant acquire has no claim of its own, so release it by its token.
+            // A reentrant acquire request only increments the hold count of an existing lock, so it cannot be canceled
+            // by its log index. Release it by its fencing token.
             back.ReleaseLock = new ReleaseLock
             {
                 Kind = acquire.AcquireLock.Kind,
                 Name = acquire.AcquireLock.Name,
                 Token = granted.Token,
             };
-            // Do not retry, because a duplicate could release another hold (rule 15). If the command is lost, the hold
-            // is released when the session ends.
+            // Do not retry, because a duplicate release would decrement the hold count twice (safety rule 15). If the
+            // command is lost, the lock is released when the session ends.
             await propose(back, stopping);
             return;
         }
-        // Release everything that this request was granted, which is safe to retry. The token of an immediate grant is
-        // the request's own log index.
+        // Release everything that this request was granted, identifying the request by its log index. That command is
+        // safe to retry. If the request was granted without waiting, its fencing token equals its log index.
         long entryIndex = future.Queued.IsCompletedSuccessfully ? await future.Queued : granted.Token;
         back.CancelWait = new CancelWait { EntryIndex = entryIndex, ReleaseIfGranted = true };
         while (!IsDecided((await propose(back, stopping)).Result.Error))
@@ -215,7 +225,8 @@ internal sealed class GrantWaiter(
     }
 
     /// <summary>
-    /// Returns whether the code is a final outcome from the log. After any other code, the command can be retried.
+    /// Returns whether the error code is the final outcome of a committed command. After any other code, the command
+    /// can be retried.
     /// </summary>
     private static bool IsDecided(ErrorCode code) => code is not (
         ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded

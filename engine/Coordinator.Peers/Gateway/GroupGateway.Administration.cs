@@ -46,8 +46,8 @@ public partial class GroupGateway
                 : await AdministerHereAsync(request, abandoned);
         }
         while (!origin.IsForwarded && await IsForAnotherAsync(leader, answer.Error, LocateLeader, abandoned));
-        // As for commands, having no local leader does not mean that there is no quorum. The forwarding silo keeps
-        // looking for the leader.
+        // A silo that received a forwarded request and has no local leader cannot conclude that the quorum is lost.
+        // Return NotLeader, so that the forwarding silo keeps looking for the leader.
         return origin.IsForwarded && leader is null && answer.Error == ErrorCode.NoQuorum ? PeerAdministrator.Refused(ErrorCode.NotLeader) : answer;
     }
 
@@ -70,7 +70,7 @@ public partial class GroupGateway
         }
         catch (TimeoutException)
         {
-            // The caller checks the current state itself.
+            // A timeout is not an error, because the caller checks its condition again after this method returns.
         }
     }
 }

@@ -3,7 +3,10 @@ using Coordinator.Peers;
 
 namespace Coordinator.Grains;
 
-/// <summary>Proposes commands to the leader. The response to an acquire is sent when its wait ends (rule 16).</summary>
+/// <summary>
+/// Proposes commands to the leader. An acquire request gets its response only when it has been granted or has stopped
+/// waiting (safety rule 16).
+/// </summary>
 public partial class GroupGateway
 {
     private const string OverloadedText = "The server has too many pending requests. Try again later.";

@@ -6,7 +6,7 @@ namespace Coordinator.Grains;
 
 /// <summary>Forwards requests to the leader's silo when the leader is remote.</summary>
 /// <remarks>
-/// Invariants: a request that may have reached one silo is never sent to a second silo (rule 15). A forwarded request
+/// Invariants: a request that may have reached one silo is never sent to a second silo (safety rule 15). A forwarded request
 /// is never forwarded again.
 /// </remarks>
 public partial class GroupGateway
@@ -15,13 +15,14 @@ public partial class GroupGateway
     private readonly RequestForwarder? _forwarder;
 
     /// <summary>
-    /// The reason why no peer runs in this silo, or <see langword="null"/> if a peer runs or none is expected.
+    /// The reason why this silo runs no peer of the group, or <see langword="null"/> if it runs one or is not expected
+    /// to.
     /// </summary>
     internal string? Notice { get; set; }
 
     /// <summary>
-    /// Returns the reason why this silo's view of the group is unreliable regardless of what its peers report, or
-    /// <see langword="null"/> if the view is reliable.
+    /// A callback that returns the reason why this silo's view of the group is unreliable, even if the local peers
+    /// report no problem. The callback returns <see langword="null"/> if the view is reliable.
     /// </summary>
     internal Func<string?> Doubt { get; set; } = () => null;
 
@@ -71,7 +72,8 @@ public partial class GroupGateway
         // The remote silo is stopping and proposed nothing, so retry with the next leader.
         if (told.Result.Error == ErrorCode.Stopping)
             told.Result.Error = ErrorCode.NotLeader;
-        // This silo has validated the command, so the leader must run an older version that does not support it.
+        // This silo has already validated the command. If the leader rejects it as invalid, the leader must be running
+        // an older version that does not support it.
         if (FeatureLevels.Required(command) > FeatureLevels.First && told.Result.Error == ErrorCode.InvalidRequest)
         {
             told.Result.Error = ErrorCode.MemberNotUpgraded;
@@ -106,7 +108,8 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Fetches one watch page from another silo. Returns <see langword="null"/> if this silo is stopping.
+    /// Fetches the next batch of watch events from another silo. Returns <see langword="null"/> if this silo is
+    /// stopping.
     /// </summary>
     private async Task<WatchPage?> ForwardWatchAsync(string silo, Watch watch, CancellationToken abandoned)
     {
@@ -115,12 +118,13 @@ public partial class GroupGateway
             watch = watch.Clone();
             watch.Config.AfterKey = "";
         }
-        // The response can take a long time, because the remote silo waits for a change.
+        // The response can take a long time, because the remote silo responds only when the watched data changes. Stop
+        // waiting if this silo shuts down.
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
             ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
-            // A lost page does not advance the watch position, so the same page is requested again.
+            // If the response is lost, the watch position does not advance, so the same events are requested again.
             return answer.WatchPage ?? new WatchPage
             {
                 Position = NowhereYet(),
@@ -139,7 +143,7 @@ public partial class GroupGateway
         ForwardedAnswer answer = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster }, abandoned);
         ClusterAnswer told =
             answer.Cluster ?? new ClusterAnswer { Error = CodeOf(answer), Message = answer.Failure?.Message ?? "" };
-        // An older version does not support this request.
+        // A leader that runs an older version rejects the request to confirm an upgrade as invalid.
         return cluster.ConfirmUpgrade is not null && told.Error == ErrorCode.InvalidRequest
             ? new ClusterAnswer
             {
@@ -153,8 +157,8 @@ public partial class GroupGateway
         code is ErrorCode.OutcomeUnknown or ErrorCode.Stopping ? ErrorCode.NotLeader : code;
 
     /// <summary>
-    /// Maps a forwarding failure to an error code. If there was no link, the request was never sent and can be retried
-    /// with another leader.
+    /// Maps a forwarding failure to an error code. If there was no connection to the remote silo, the request was never
+    /// sent and can be retried with another leader.
     /// </summary>
     private static ErrorCode CodeOf(ForwardedAnswer answer) => answer.Failure?.Code switch
     {

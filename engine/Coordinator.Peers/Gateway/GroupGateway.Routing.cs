@@ -50,7 +50,8 @@ public partial class GroupGateway
             TaskCompletionSource changed = _changed;
             TimeSpan left = origin.IsForwarded ? TimeSpan.Zero : _leaderTimeout - _time.GetElapsedTime(origin.StartedAt);
             ServingPeer? target = locate();
-            // Stop retrying a remote silo after the timeout, in case it keeps responding that it is not the leader.
+            // Do not return a remote silo after the leader timeout has elapsed. Otherwise, a silo that keeps responding
+            // with NotLeader would be retried forever.
             if (target is ServingPeer.Local || (target is not null && left > TimeSpan.Zero))
                 return target;
             if (left <= TimeSpan.Zero)
@@ -68,9 +69,9 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Returns whether a rejected request should be retried with another peer, after waiting briefly for that peer to
-    /// become known. A peer publishes its status after the responses of the same turn, so a new leader becomes visible
-    /// slightly later.
+    /// Returns whether a rejected request should be retried with another peer. Waits briefly if no other peer is known
+    /// yet, because a peer sends its responses before it publishes its status, so a new leader becomes visible slightly
+    /// later.
     /// </summary>
     /// <param name="asked">The peer that rejected the request, or <see langword="null"/> if no peer was found.</param>
     /// <param name="locate">
@@ -95,7 +96,8 @@ public partial class GroupGateway
         }
         catch (TimeoutException)
         {
-            // Retry anyway. A peer can become able to serve without a leadership change.
+            // Retry the request even though no change was signaled. A peer can become ready to serve requests without a
+            // leadership change.
         }
     }
 
@@ -122,8 +124,9 @@ public partial class GroupGateway
         peer.Status is { Service: ServiceState.Running, Leader.IsNone: false, IsCatchingUp: false } && IsMember(peer);
 
     /// <summary>
-    /// Returns whether the peer is a member according to its own state. A removed peer would wait forever for the
-    /// leader's response. A new peer has no access policy or keys until it receives its first snapshot.
+    /// Returns whether the peer's own state lists it as a member of the group. Other peers must not serve requests: a
+    /// removed peer would wait forever for the leader's response, and a new peer has no access policy or keys until it
+    /// receives its first snapshot.
     /// </summary>
     private static bool IsMember(PeerLoop peer) => peer.Status.Membership.Find(peer.Peer) is not null;
 

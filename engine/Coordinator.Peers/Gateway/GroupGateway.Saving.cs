@@ -12,11 +12,14 @@ namespace Coordinator.Grains;
 /// </remarks>
 public partial class GroupGateway
 {
-    /// <summary>The snapshot slot, which all groups of the silo share.</summary>
+    /// <summary>
+    /// The guard that limits the silo to one snapshot request at a time. All groups of the silo share it.
+    /// </summary>
     internal SnapshotSlot SnapshotSlot { get; set; } = new();
 
     /// <summary>
-    /// Takes a snapshot of the group as of some point after the call started. Dispose the result after sending it.
+    /// Takes a snapshot that reflects the group's state at some time after this call started. Dispose the result after
+    /// sending it.
     /// </summary>
     /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
     public virtual async Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned)
@@ -47,7 +50,8 @@ public partial class GroupGateway
         }
         finally
         {
-            // The snapshot is still created after the caller disconnects, so keep the slot until it completes.
+            // The replica continues to create the snapshot after the caller disconnects, so block other snapshot
+            // requests until it has finished.
             if (asked is { Outcome.IsCompleted: false })
                 RunInBackground(ReleaseAfterAsync(asked));
             else if (saved is null)

@@ -11,8 +11,8 @@ public partial class GroupGateway
     private int _watchesBegun;
 
     /// <summary>
-    /// Streams the pages of <paramref name="watch"/> from a local replica, or from the leader's silo if no local
-    /// replica can serve it. A page with an error ends the stream.
+    /// Streams the events of <paramref name="watch"/> in batches, called pages. The pages come from a local replica, or
+    /// from the leader's silo if no local replica can serve the watch. A page that contains an error ends the stream.
     /// </summary>
     /// <remarks>
     /// Nothing is buffered for a caller that does not request the next page. When there are no changes, an empty page
@@ -27,8 +27,8 @@ public partial class GroupGateway
     {
         ArgumentNullException.ThrowIfNull(watch);
         var position = new WatchPosition(watch);
-        // Distribute watches over the replicas. Each watch stays with its replica for as long as that replica serves
-        // it.
+        // Distribute watches over the replicas in round-robin order. A watch moves to another replica only when its
+        // current replica can no longer serve it.
         int turn = Interlocked.Increment(ref _watchesBegun);
         long? unservedSince = _time.GetTimestamp();
         while (true)
@@ -62,7 +62,9 @@ public partial class GroupGateway
         }
     }
 
-    /// <summary>Gets the next page from a local replica for a watch that another silo forwarded.</summary>
+    /// <summary>
+    /// Gets the next batch of watch events from a local replica, for a watch that another silo forwarded.
+    /// </summary>
     private async Task<WatchPage> NextPageHereAsync(Watch watch, CancellationToken abandoned)
     {
         WatchPage? page = FindServing(Interlocked.Increment(ref _watchesBegun)) is { } peer
@@ -70,13 +72,14 @@ public partial class GroupGateway
             : null;
         if (page is null)
             return new WatchPage { Position = NowhereYet(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
-        // An older version requests whole revisions, so it cannot receive a revision that exceeds the link's frame
-        // size.
+        // Split the events into frames only if the forwarding silo can resume in the middle of a revision. An older
+        // version cannot, so it is unable to receive a revision that exceeds the maximum frame size.
         return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(page, watch)).First() : page;
     }
 
     /// <summary>
-    /// Gets the next page from the peer, or returns <see langword="null"/> if the peer's inbox is full.
+    /// Gets the next batch of watch events from the peer, or returns <see langword="null"/> if the peer's inbox is
+    /// full.
     /// </summary>
     private static async Task<WatchPage?> NextPageAsync(PeerLoop peer, Watch watch, CancellationToken abandoned)
     {
@@ -129,13 +132,14 @@ public partial class GroupGateway
         is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined;
 
     /// <summary>
-    /// Returns the error page that ends an unserved watch, or <see langword="null"/> if the watch should be retried.
+    /// Decides whether to end a watch that no replica is serving. Returns the error response that ends the watch, or
+    /// <see langword="null"/> if the watch should be retried.
     /// </summary>
     private WatchPage? WhyNotTaken(WatchPosition position, long unservedSince)
     {
         IReadOnlyList<PeerLoop> peers = _peers;
         bool isGone = peers.All(peer => peer.Status.Service is ServiceState.Stopped or ServiceState.Quarantined);
-        // Another silo has a replica, and this silo may not get one for a long time.
+        // This silo has no working replica and may not get one for a long time, but another silo can serve the watch.
         bool isElsewhere = isGone && _others is not null;
         bool isOver = _stopping.IsCancellationRequested || (isGone && !isElsewhere && peers.Count > 0);
         if (!isOver && ((position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout))

@@ -11,7 +11,7 @@ namespace Coordinator.Grains;
 /// </summary>
 /// <remarks>
 /// This type is thread-safe. Expected rejections are returned as error codes and are never thrown. Invariant: the
-/// gateway never retries a command that may have been proposed (rule 15).
+/// gateway never retries a command that may have been proposed (safety rule 15).
 /// </remarks>
 public partial class GroupGateway : IAsyncDisposable
 {
@@ -26,8 +26,8 @@ public partial class GroupGateway : IAsyncDisposable
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// Reports which failures acknowledged writes survive, for the status. If <see langword="null"/>, the status omits
-    /// this information.
+    /// A callback that reports, for the group status, which failures an acknowledged write can survive. If
+    /// <see langword="null"/>, the status omits this information.
     /// </summary>
     internal Func<Durability?>? Durability { get; set; }
 
@@ -51,8 +51,8 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<MemberFact, AbsentPeer> DescribeAbsent { get; set; } = _ => AbsentPeer.Unknown("");
 
     /// <summary>
-    /// Adds each peer's current silo to a status when the membership lists databases. It is <see langword="null"/> when
-    /// the membership lists silos.
+    /// A callback that adds to the group status the silo on which each peer currently runs. It is set if the membership
+    /// locates peers by database, and is <see langword="null"/> if the membership already names their silos.
     /// </summary>
     internal Func<GroupStatus, GroupStatus>? AddSilos { get; set; }
 
@@ -93,12 +93,12 @@ public partial class GroupGateway : IAsyncDisposable
 
     /// <summary>
     /// Proposes <paramref name="command"/> and returns its result. The result is never <see cref="Outcome.Queued"/>,
-    /// because a queued acquire completes when its wait ends.
+    /// because the task of a queued acquire request completes only when the request stops waiting.
     /// </summary>
     /// <param name="abandoned">
-    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>, but not the command. The exception
-    /// is an acquire without a request ID, which cannot be retried. It is canceled in the log, and released if it was
-    /// granted first (rule 16).
+    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>, but does not cancel the command. An
+    /// acquire request without a request ID is treated differently, because it cannot be retried. It is canceled
+    /// through the Raft log, and its lock is released if it was already granted (safety rule 16).
     /// </param>
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
@@ -127,8 +127,8 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <summary>
-    /// Checks the group's access policy for an operation that involves no command or query of the group. Operators are
-    /// authorized without a quorum.
+    /// Checks the group's access policy for an operation that is neither a command nor a query, and is therefore not
+    /// checked by a replica. Operators are authorized without a quorum.
     /// </summary>
     /// <returns><see langword="null"/> if the operation is allowed, or the error response otherwise.</returns>
     public virtual async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)
@@ -140,8 +140,8 @@ public partial class GroupGateway : IAsyncDisposable
         if (QueryRules.Check(query) is { } refusal)
             return new QueryAnswer { Error = refusal.Code, Message = refusal.Message };
         QueryAnswer answer = await QueryAsync(query, abandoned);
-        // The query is valid, so InvalidRequest means that an older version does not support it. Such a group has no
-        // access policy.
+        // The query is valid, so InvalidRequest means that the group runs an older version without access checks. Such
+        // a group has no access policy, so the operation is allowed.
         return answer.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : answer;
     }
 
@@ -208,7 +208,8 @@ public partial class GroupGateway : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Clients learn that the silo is stopping when their connections close.
+            // The listener does not need to be notified. Clients learn that the silo is stopping when their connections
+            // close.
         }
     }
 

@@ -7,13 +7,16 @@ namespace Coordinator.Peers;
 /// <summary>Forwards requests to the leader's silo. This type is thread-safe.</summary>
 /// <remarks>
 /// After a leadership change, the previous leader's silo still completes most pending requests, because its replica
-/// also applies them. If that silo is unresponsive, its requests fail as soon as another leader is known, so that
-/// callers can turn to the new leader.
+/// continues to apply the log. If that silo is unresponsive, the requests fail as soon as another leader is known, so
+/// that callers can use the new leader.
 /// </remarks>
 /// <param name="isSuperseded">Returns whether the given silo is known to no longer host the leader.</param>
 internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isSuperseded, TimeProvider time)
 {
-    /// <summary>The maximum time that a healthy silo needs to respond to a request that involves no peer.</summary>
+    /// <summary>
+    /// The timeout for a liveness probe. A healthy silo responds within this time, because the probe does not wait for
+    /// any peer.
+    /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The delay before a responsive silo is probed again.</summary>

@@ -16,7 +16,10 @@ internal sealed class CommandFuture : CommandTicket
 
     public Task<CommandAnswer> Answer => _answer.Task;
 
-    /// <summary>Completes with the log index that identifies the wait, once the acquire is queued in the log.</summary>
+    /// <summary>
+    /// A task that completes when the acquire request joins the lock's wait queue. Its result is the log index that
+    /// identifies the queued request.
+    /// </summary>
     public Task<long> Queued => _queued.Task;
 
     public void SubmitTo(ReplicaMachine replica)
@@ -40,7 +43,7 @@ internal sealed class CommandFuture : CommandTicket
     }
 
     /// <summary>
-    /// Records the command's latency once. The time that an acquire spends queued for the lock is excluded.
+    /// Records the command's latency once. The time that an acquire request spends waiting for the lock is excluded.
     /// </summary>
     private void Applied()
     {
@@ -70,12 +73,15 @@ internal sealed class KeepAliveFuture(SessionKeepAlive request) : KeepAliveTicke
     public void SetAnswer(KeepAliveAnswer answer) => _answer.TrySetResult(answer);
 }
 
-/// <summary>A pending request for the next page of a watch, and the task that its caller awaits.</summary>
+/// <summary>A pending request for the next batch of watch events, and the task that its caller awaits.</summary>
 internal sealed class WatchFuture(Watch watch) : WatchTicket(watch)
 {
     private readonly TaskCompletionSource<WatchPage> _page = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes with the page, which can be shared with other watches and must not be modified.</summary>
+    /// <summary>
+    /// A task that completes with the batch of watch events. The batch can be shared with other watches and must not be
+    /// modified.
+    /// </summary>
     public Task<WatchPage> Page => _page.Task;
 
     public void SetPage(WatchPage page) => _page.TrySetResult(page);

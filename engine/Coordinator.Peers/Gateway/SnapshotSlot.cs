@@ -1,6 +1,8 @@
 namespace Coordinator.Peers;
 
-/// <summary>Limits a silo to one operator snapshot at a time across all groups.</summary>
+/// <summary>
+/// Ensures that a silo handles only one snapshot request from an operator at a time, across all groups.
+/// </summary>
 internal sealed class SnapshotSlot
 {
     private int _taken;

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Splits a page of watch events into parts that fit in a frame. A large revision spans several parts and counts as
-/// delivered only with the last one. A watcher that disconnects in between receives the whole revision again.
+/// Splits a batch of watch events (a page) into parts that each fit in one wire frame. The events of a large revision
+/// can span several parts, and the revision counts as delivered only with its last part. A watcher that disconnects
+/// before that part receives the whole revision again.
 /// </summary>
 internal static class WatchPageSplitter
 {
@@ -34,8 +35,8 @@ internal static class WatchPageSplitter
     }
 
     /// <summary>
-    /// Returns the page without the events of the first revision that the watch has already received. The original page
-    /// is not modified, because it can be shared.
+    /// Removes the events that the watcher has already received from a page that starts with a partially delivered
+    /// revision. The original page is not modified, because it can be shared.
     /// </summary>
     public static WatchPage WithoutTold(WatchPage page, Watch watch)
     {
@@ -62,7 +63,7 @@ internal static class WatchPageSplitter
             part.Continues = page.Continues;
             return part;
         }
-        // All revisions below that of the next event have been delivered.
+        // The next revision to deliver is that of the first event after this part. All earlier revisions are complete.
         part.NextRevision = page.Events[end].Entry.ModifyRevision;
         part.Continues = page.Events[end - 1].Entry.ModifyRevision == part.NextRevision;
         return part;

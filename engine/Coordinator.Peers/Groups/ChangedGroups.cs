@@ -13,8 +13,8 @@ internal sealed class ChangedGroups(int groups)
 
     public void Add(int group)
     {
-        // Always exchange instead of reading first. The full fence makes the change visible to the thread that dequeues
-        // the group.
+        // Always use Interlocked.Exchange, even if the flag is already set. Its full memory barrier makes the group's
+        // change visible to the thread that dequeues the group.
         if (Interlocked.Exchange(ref _waits[group], 1) == 0)
             _order.Writer.TryWrite(group);
     }

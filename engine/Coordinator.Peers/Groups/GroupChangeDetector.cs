@@ -14,7 +14,8 @@ internal sealed class GroupChangeDetector(HostedGroup group)
 
     public bool DetectChange()
     {
-        // Read the version before the state that it covers, so that the next call detects a change in between.
+        // Read the version counter before the peer list. If the group changes between the two reads, the next call
+        // detects the change.
         long now = group.Version;
         IReadOnlyList<PeerLoop> peers = group.Peers;
         bool any = now != _version || peers != _peers;

@@ -59,7 +59,8 @@ internal sealed class GroupView
     public long CommitIndex { get; }
 
     /// <summary>
-    /// The end of the grace period in Unix milliseconds, or 0 if there is no grace period or no leader is reporting.
+    /// The time at which the grace period after a restore ends, in Unix milliseconds. It is 0 if there is no grace
+    /// period or no leader has reported its status.
     /// </summary>
     public long HeldBackUntilMs { get; }
 
@@ -94,15 +95,17 @@ internal sealed class GroupView
                 local = status;
         }
         var view = new GroupView(group, [.. facts], others?.Facts ?? [], local);
-        // Use the same status from which the leader's report took its member list, so that both are consistent.
+        // Use the same status snapshot that the leader's report was built from, so that DeparturesKnown is consistent
+        // with the member list in that report.
         if (SettledOf(statuses) is { } leader)
             facts[statuses.IndexOf(leader)].DeparturesKnown = view.AreDeparturesKnown(leader);
         return view;
     }
 
     /// <summary>
-    /// Returns the leader among <paramref name="statuses"/> that meets the conditions of
-    /// <see cref="HostedGroup.SettledLeader"/>, or <see langword="null"/>.
+    /// Returns the status of the leader that has a quorum and has applied all committed entries, or
+    /// <see langword="null"/> if <paramref name="statuses"/> contains no such leader. See
+    /// <see cref="HostedGroup.SettledLeader"/>.
     /// </summary>
     public static ReplicaStatus? SettledOf(IEnumerable<ReplicaStatus> statuses) => statuses
         .OrderByDescending(status => status.Term)
@@ -116,8 +119,9 @@ internal sealed class GroupView
         fact.PeerId == member.Id.Value && fact.StorageId.Span.SequenceEqual(member.StorageId.ToByteArray()));
 
     /// <summary>
-    /// Returns whether the peer has been removed permanently (rule 1) and a majority of voters has stored the removal.
-    /// A peer that has not been proposed yet has an unassigned ID and does not count as removed.
+    /// Returns whether the peer has been removed permanently (safety rule 1) and a majority of voters has stored the
+    /// removal. A new peer whose addition has not been proposed yet does not count as removed, because the group has
+    /// not assigned its ID yet.
     /// </summary>
     /// <param name="storageId">The peer's storage ID, or <see langword="null"/> to match any storage ID.</param>
     public bool HasLeft(PeerId peer, Guid? storageId)
@@ -156,8 +160,9 @@ internal sealed class GroupView
     public bool AllCaughtUp => Members.Count > 0 && Members.All(HasCaughtUp);
 
     /// <summary>
-    /// Counts the voters and those that have caught up. A joint configuration needs a quorum in both halves, so the
-    /// half that tolerates fewer failures is reported.
+    /// Returns the number of voters and how many of them have caught up. During a membership change (a Raft joint
+    /// configuration), both the old and the new voters need a quorum. The counts then describe the set that tolerates
+    /// fewer failures.
     /// </summary>
     public (int Voters, int CaughtUp) Voters()
     {

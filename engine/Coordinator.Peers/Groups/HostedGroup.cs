@@ -76,7 +76,9 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// <summary>Serializes membership changes and the addition and removal of local peers.</summary>
     public SemaphoreSlim Changing { get; } = new(1, 1);
 
-    /// <summary>Stops the work in progress. The host is responsible for stopping the peers.</summary>
+    /// <summary>
+    /// Stops the group's gateway and any membership change in progress. The host is responsible for stopping the peers.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _reconciler.DisposeAsync();
@@ -115,8 +117,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the number of late jobs, or <see langword="null"/> if the leader is not local or no count is available
-    /// yet.
+    /// Returns the number of scheduled jobs that are overdue, or <see langword="null"/> if the leader is not local or
+    /// no count is available yet.
     /// </summary>
     public int? LateJobs() => Gateway.Leader() is { } leader ? _lateJobs.Read(leader) : null;
 
@@ -134,8 +136,8 @@ internal sealed class HostedGroup : IAsyncDisposable
         && status.Membership.ConfState is { VotersOutgoing.Count: 0, Learners.Count: 0 };
 
     /// <summary>
-    /// Returns whether this silo has started its peers. The result stays <see langword="true"/>, because a silo whose
-    /// peer fails later keeps serving through the other silos.
+    /// Returns whether this silo has started its peers. Once <see langword="true"/>, the result never changes. If a
+    /// local peer fails later, the silo keeps serving requests by forwarding them to other silos.
     /// </summary>
     private bool HasTakenPart() => _hasTakenPart || (_hasTakenPart = !Host.AwaitsPeers(View()));
 
@@ -148,7 +150,7 @@ internal sealed class HostedGroup : IAsyncDisposable
 
     /// <summary>
     /// Transfers leadership to another peer if the leader is local. Call this method while the other peers are still
-    /// reachable (rule 26).
+    /// reachable (safety rule 26).
     /// </summary>
     public async Task TransferLeaderAsync(TimeSpan limit)
     {
@@ -159,9 +161,9 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Commits the current log time if the leader is local and anything can expire. After all peers restart, the log is
-    /// the only source of the log time (rule 10). The method stops waiting after <paramref name="limit"/>, because
-    /// failing only makes leases last longer.
+    /// Appends the current log time to the log if the leader is local and any session or lease can expire. After all
+    /// peers restart, they can recover the log time only from the log (safety rule 10). The method stops waiting after
+    /// <paramref name="limit"/>, because a failure only delays the expiration of sessions and leases.
     /// </summary>
     public async Task RecordTimeAsync(TimeSpan limit)
     {
@@ -171,8 +173,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes the peer with the longest log campaign immediately if no peer knows a leader. Use this method only in a
-    /// process that runs all peers.
+    /// Starts an election immediately on the peer with the longest log, if no peer knows a leader. Use this method only
+    /// in a process that runs all peers.
     /// </summary>
     public void BeginElection()
     {
@@ -209,7 +211,8 @@ internal sealed class HostedGroup : IAsyncDisposable
     /// <returns><see langword="true"/> if the method must be called again even if nothing changes.</returns>
     public bool Reconcile()
     {
-        // Update the flag even if no readiness check reads it.
+        // Call HasTakenPart for its side effect. It must record that the peers have started, even if no readiness check
+        // ever calls it.
         _ = HasTakenPart();
         return _reconciler.Poll();
     }

@@ -77,7 +77,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
             await _balancer.DisposeAsync();
     }
 
-    /// <summary>Polls all groups that have pending work on a single timer, and sleeps while there are none.</summary>
+    /// <summary>Uses a single timer to poll all groups that have pending work. Sleeps while no group has any.</summary>
     private async Task ReconcileAsync()
     {
         var busy = new HashSet<HostedGroup>(_groups);
@@ -96,7 +96,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Each group stops its own work in progress.
+            // No cleanup is needed here, because each group stops its own membership changes when it is disposed.
         }
     }
 }

@@ -33,13 +33,14 @@ internal interface IPeerHost
     TimeSpan? ReplaceLostAfter { get; }
 
     /// <summary>
-    /// Returns whether this silo has yet to resume a peer that it ran before it restarted. Stopping another silo in
-    /// this state could cost the group its quorum.
+    /// Returns whether this silo has restarted and has not yet resumed a peer that it ran before. If another silo is
+    /// stopped during this time, the group can lose its quorum.
     /// </summary>
     bool AwaitsPeers(GroupView view);
 
     /// <summary>
-    /// Returns how many failures acknowledged writes survive, or <see langword="null"/> if this is currently unknown.
+    /// Returns how many failures an acknowledged write can survive, or <see langword="null"/> if this is currently
+    /// unknown.
     /// </summary>
     Durability? GetDurability();
 
@@ -51,7 +52,7 @@ internal interface IPeerHost
     /// </summary>
     IReadOnlyList<SiloLevel> GetSupportedLevels();
 
-    /// <summary>Returns the key ID of each other reachable silo that encrypts secret values.</summary>
+    /// <summary>Returns the IDs of the keys that the other reachable silos use to encrypt secret values.</summary>
     IReadOnlyList<SiloSecretKey> GetSecretKeys();
 
     /// <summary>Returns the location of a peer that runs locally or that another silo has reported.</summary>
@@ -75,12 +76,15 @@ internal interface IPeerHost
     Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns whether the storage of a member that no silo reports is gone. Returns <see langword="null"/> if this
-    /// cannot be determined now and no later report will reveal it.
+    /// Returns whether the storage of a member is gone. It is called for members for which no silo reports a status.
+    /// Returns <see langword="null"/> if the result is currently unknown and a later status report would not provide
+    /// it.
     /// </summary>
     ValueTask<bool?> IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken);
 
-    /// <summary>Describes a member that no silo reports, for display to operators. Does not block.</summary>
+    /// <summary>
+    /// Returns a description for operators of a member for which no silo reports a status. Does not block.
+    /// </summary>
     AbsentPeer DescribeAbsent(MemberFact member);
 
     /// <summary>Stops a local peer that has left the group and whose rows have been deleted.</summary>

@@ -4,8 +4,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Logs when groups lose their quorum, with the missing members, and when all groups have regained it. Each event is
-/// logged once, regardless of the number of groups and peers. Normal elections are too short to be logged.
+/// Logs an error that lists the missing members when groups lose their quorum, and logs again when all groups have
+/// regained it. Each event is logged once, regardless of the number of groups and peers. Normal elections are too short
+/// to be logged.
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
@@ -58,8 +59,8 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     }
 
     /// <summary>
-    /// Returns whether the local leader is quiesced while too few voters are available. A quiesced leader does not
-    /// notice that its followers are gone and still appears to have a quorum.
+    /// Returns whether the local leader is quiesced (idle and sending no heartbeats) while too few voters are
+    /// available. Such a leader does not notice that its followers are gone and still appears to have a quorum.
     /// </summary>
     private static bool RestsAlone(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;

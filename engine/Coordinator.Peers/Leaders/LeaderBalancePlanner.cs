@@ -1,21 +1,21 @@
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Decides which leaderships a silo transfers so that all silos lead about the same number of groups. This type is
-/// pure.
+/// Decides which group leaders a silo moves to other silos, so that all silos lead about the same number of groups.
+/// This type has no side effects.
 /// </summary>
 /// <remarks>
-/// Invariants: among silos with the same view, only one transfers leaderships. A difference of one group is tolerated.
-/// No silo receives so many leaderships at once that it must return some, even if two silos transfer to it
-/// concurrently.
+/// Invariants: if several silos have the same view, only one of them moves leaders. A difference of one group is
+/// tolerated. No silo receives so many leaders at once that it must move some back, even if two silos move leaders to
+/// it concurrently.
 /// </remarks>
 internal static class LeaderBalancePlanner
 {
     private const int DifferenceMin = 2;
 
     /// <summary>
-    /// The divisor that limits how much of the difference is moved in one pass, because the view of the other silos can
-    /// be stale.
+    /// One pass moves at most the difference in leader counts divided by this value, because the counts of the other
+    /// silos can be stale.
     /// </summary>
     private const int PartAtOnce = 4;
 
@@ -23,13 +23,14 @@ internal static class LeaderBalancePlanner
     /// <param name="own">The silo that is planning.</param>
     /// <param name="led">The number of groups that each available silo leads, including this silo.</param>
     /// <param name="unknown">
-    /// The number of groups without a known leader. They are counted for the receiving silo.
+    /// The number of groups without a known leader. The plan assumes that the receiving silo leads them.
     /// </param>
     /// <param name="movable">The groups that another silo could lead immediately.</param>
     public static LeaderBalancePlan Plan(
         string own, IReadOnlyDictionary<string, int> led, int unknown, IReadOnlyList<MovableGroup> movable)
     {
-        // Only the silo that leads the most groups transfers any. Two silos would both transfer to the same target.
+        // Only the silo that leads the most groups moves leaders. If two silos did so at once, both would choose the
+        // same target.
         string? giver = movable
             .Where(group => led.TryGetValue(group.Leader, out int mine)
                 && group.Silos.Any(silo => led.TryGetValue(silo, out int theirs) && mine - theirs - unknown >= DifferenceMin))
@@ -77,8 +78,8 @@ internal static class LeaderBalancePlanner
 internal sealed record MovableGroup(int Group, string Leader, IReadOnlyCollection<string> Silos);
 
 /// <summary>The result of leader balancing for one silo.</summary>
-/// <param name="IsUneven">Whether this or another silo has leaderships to transfer.</param>
-/// <param name="Steps">The transfers of this silo, in order.</param>
+/// <param name="IsUneven">Whether any silo needs to move leaders.</param>
+/// <param name="Steps">The leadership transfers that this silo performs, in order.</param>
 internal sealed record LeaderBalancePlan(bool IsUneven, IReadOnlyList<LeaderMove> Steps);
 
 /// <summary>A transfer of a group's leadership to a silo.</summary>

@@ -8,15 +8,15 @@ namespace Coordinator.Peers;
 /// Moves leaders from this silo to silos that lead fewer groups. It moves a few at a time and then checks the result.
 /// </summary>
 /// <remarks>
-/// Invariants: no leader moves while any group lacks a voter or has a lagging learner, because recovery has priority.
-/// Each silo is counted by its own reports, so it receives no more leaders until it has reported those that it already
-/// received.
+/// Invariants: no leader moves while any group has an unavailable voter or a lagging learner, because recovery has
+/// priority. The leader count of a silo comes from that silo's own status reports. A silo therefore receives no more
+/// leaders until it has reported those that it already received.
 /// </remarks>
 internal sealed class LeaderBalancer : IAsyncDisposable
 {
     /// <summary>
-    /// The factor by which checks become more frequent while leaders are moving, because this silo may be the next to
-    /// transfer some.
+    /// The factor by which the balance is checked more often while leaders are moving. This silo may be the next one
+    /// that has to move leaders.
     /// </summary>
     private const int LooksWhileMoving = 10;
 
@@ -65,7 +65,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // A transfer that has started completes without this silo.
+            // No cleanup is needed. A leadership transfer that has already started completes without the balancer.
         }
     }
 

@@ -1,18 +1,19 @@
 namespace Coordinator.Peers;
 
 /// <summary>
-/// A point-in-time count of the groups that each silo leads, with the planned transfers. It is computed only while no
-/// group lacks a voter.
+/// A point-in-time count of the groups that each silo leads, with the planned leadership transfers. It is computed only
+/// while all voters of all groups are available.
 /// </summary>
 /// <remarks>Invariant: any later event that can change a leader makes the distribution stale.</remarks>
 /// <param name="Led">The number of groups that each available silo leads.</param>
 internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDictionary<string, int> Led, long Changes)
 {
-    /// <summary>Computes the current distribution.</summary>
-    /// <returns><see langword="null"/> if any group lacks a voter or has a lagging learner.</returns>
+    /// <summary>Counts the groups that each silo currently leads, and plans the leadership transfers.</summary>
+    /// <returns><see langword="null"/> if any group has an unavailable voter or a lagging learner.</returns>
     public static LeaderDistribution? At(LeaderBalancerContext silo, IReadOnlyList<HostedGroup> groups)
     {
-        // Read the counter first, so that a concurrent change makes the result stale.
+        // Read the change counter before the groups, so that a concurrent leadership change later marks this result as
+        // stale.
         long changes = ChangesOf(groups);
         var led = silo.AvailableSilos().ToDictionary(one => one, _ => 0, StringComparer.Ordinal);
         int unknown = 0;

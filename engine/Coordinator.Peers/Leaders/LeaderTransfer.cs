@@ -58,9 +58,9 @@ internal sealed class LeaderTransfer(
             .Where(peer => peer.Id != leader.Peer && (wanted.IsNone || peer.Id == wanted)
                 && membership.ConfState.Voters.Contains(peer.Id) && others?.IsStopping(others.SiloOf(peer)) != true)
             .Select(now.FactOf)
-            // A peer that has just lost leadership can still be reported as the leader.
+            // Accept the state "leader" too, because the report of a peer that has just lost leadership can be stale.
             .Where(fact => fact is { State: "follower" or "candidate" or "leader" })
-            // Break ties deterministically, but differently for each group.
+            // Prefer the longest log. Ties are broken deterministically, in an order that differs between groups.
             .OrderByDescending(fact => fact!.LastIndex)
             .ThenBy(fact => LeaderElectionOrder.Of(PeerStatusReport.IdOf(fact!), now.Group, membership))
             .Select(fact => (PeerId?)PeerStatusReport.IdOf(fact!))

@@ -6,8 +6,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Makes a follower forget its leader and campaign when the leader's silo is gone (rule 26). The followers campaign at
-/// staggered times, because a split vote would leave the group without a leader for another election timeout.
+/// Makes a follower forget its leader and start an election when the leader's silo is gone (safety rule 26). The
+/// followers start their elections at staggered times, because a split vote would leave the group without a leader for
+/// another election timeout.
 /// </summary>
 internal static class LostLeader
 {

@@ -4,29 +4,29 @@ using Coordinator.Replica;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Reduces a peer's outgoing traffic by briefly delaying messages that the next message makes redundant. These are the
-/// empty append that announces a commit and a follower's provisional response in a read round. Together with their
-/// responses, they are half of all messages.
+/// Reduces a peer's outgoing traffic by briefly delaying messages that the next message is likely to make redundant.
 /// </summary>
 /// <remarks>
-/// A message is delayed only while follow-up messages keep arriving quickly. Only the turns of one peer loop may use an
-/// instance.
+/// Two kinds of message are delayed: the empty append that announces a new commit index, and a follower's provisional
+/// response during a linearizable read. Together with their responses, they make up half of all messages. They are
+/// delayed only while follow-up messages keep arriving quickly. An instance may be used only by the peer loop that owns
+/// it.
 /// <para>Invariants: messages to one peer keep their order, and a message is dropped only in favor of a later one of
 /// the same type. To Raft, this looks like a late or lost message.</para>
 /// </remarks>
 /// <param name="send">Sends an envelope to another peer.</param>
-/// <param name="wake">Triggers a turn of the loop. It is called from a timer.</param>
+/// <param name="wake">Triggers an iteration of the peer loop. It is called from a timer.</param>
 internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvider time) : IDisposable
 {
     /// <summary>
-    /// How long a message waits for a follow-up. The timer is not reset for each message, so the actual delay can be
-    /// twice as long.
+    /// How long a message is delayed in case a follow-up message makes it redundant. The timer is not reset for each
+    /// message, so the actual delay can be twice as long.
     /// </summary>
     internal static readonly TimeSpan HoldTime = TimeSpan.FromMilliseconds(4);
 
     /// <summary>
-    /// The number of consecutive timely follow-ups that are required before messages are held, so that isolated writes
-    /// are not delayed.
+    /// The number of consecutive follow-up messages that must arrive within <see cref="HoldTime"/> before any message
+    /// is delayed. Isolated writes are therefore never delayed.
     /// </summary>
     internal const int SeriesMin = 8;
 
@@ -44,7 +44,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
             Release(receiver);
         if (mayWait)
         {
-            // When a message replaces a held message, the hold time still counts from the first one.
+            // When a new message replaces a delayed message, the delay is still measured from the earlier message.
             if (receiver.Held is null)
                 (receiver.Type, receiver.Since) = (type, time.GetTimestamp());
             receiver.Held = envelope;
@@ -58,7 +58,9 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         send(envelope);
     }
 
-    /// <summary>Sends the held messages for which no follow-up is expected or none has arrived in time.</summary>
+    /// <summary>
+    /// Sends each delayed message for which no follow-up message is expected or none has arrived in time.
+    /// </summary>
     public void EndTurn()
     {
         foreach (Receiver receiver in _receivers.Values)
@@ -72,7 +74,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         }
     }
 
-    /// <summary>Sends all held messages. Call this method after the last turn.</summary>
+    /// <summary>Sends all delayed messages. Call this method after the peer loop has stopped.</summary>
     public void Dispose()
     {
         _timer?.Dispose();
@@ -108,11 +110,14 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
     {
         public Envelope? Held { get; set; }
 
-        /// <summary>The type of the last delayable message, whether it was held or sent.</summary>
+        /// <summary>
+        /// The type of the last message that was eligible to be delayed, even if it has since been sent.
+        /// </summary>
         public MessageType? Type { get; set; }
 
         /// <summary>
-        /// The timestamp of the last delayable message, or <see langword="null"/> if its follow-up has arrived.
+        /// The timestamp of the last message that was eligible to be delayed, or <see langword="null"/> if its
+        /// follow-up message has arrived.
         /// </summary>
         public long? Since { get; set; }
 

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Takes over a peer's storage. All hosts use the same steps.</summary>
+/// <summary>Activates a peer by taking ownership of its rows in the database. All hosts use the same steps.</summary>
 internal static class PeerActivation
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(250);
@@ -35,18 +35,20 @@ internal static class PeerActivation
         {
             switch (await database.ActivateAsync(key, owner, cancellationToken))
             {
-                // The storage was renewed, but the response to that write was lost.
+                // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.
+                // Start again with the new ID.
                 case ActivationResult.Activated { Peer.StorageId: var other } when options.Renews && other != storageId:
                     return await ActivateAsync(key, other, database, options, owner, limit, time, log, cancellationToken);
                 case ActivationResult.Activated activated when await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
                     break;
                 case ActivationResult.Activated activated:
-                    // The operator trusts the storage, so delete old evidence that would contradict this activation.
+                    // The operator has set TrustStorage, so delete the old durability marker, which could contradict
+                    // this activation.
                     if (options.TrustStorage)
                     {
                         await ForgetAsync(key, storageId, options, log, cancellationToken);
-                        // Use a new instance, because the old one would skip writing values that it read from the
-                        // deleted rows.
+                        // Create a new durability marker object. The old object has cached the deleted values and would
+                        // skip writing them again.
                         witness = options.Of(key, storageId);
                     }
                     return new ActivatedPeer(activated.Peer, evidence, witness);
@@ -67,8 +69,9 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Checks whether storage without a recorded origin was restored from a dump. The activation erases the evidence, so
-    /// the verdict is stored first.
+    /// Checks whether the database was restored from a dump, for a durability marker that does not record which
+    /// transaction created the peer's row. Activating the peer erases the signs of a restore, so a positive result is
+    /// first written to the marker.
     /// </summary>
     private static async Task<StorageWitness> CheckForRestoreAsync(
         PeerKey key, StorageWitness known, IWitness witness, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
@@ -91,7 +94,10 @@ internal static class PeerActivation
         }
     }
 
-    /// <summary>Renews the storage of a single-peer group if its database may have lost data.</summary>
+    /// <summary>
+    /// Recovers a single-peer group if its database may have lost data, by replacing the peer's storage with a new
+    /// state.
+    /// </summary>
     /// <returns>
     /// <see langword="true"/> if the peer must be activated again because the stored state has changed or may have
     /// changed.
@@ -122,8 +128,9 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Creates a peer's durability marker before its rows. The marker then confirms the rows, so the peer does not have
-    /// to wait for silos that have not joined yet. An existing marker is kept, because it describes earlier rows.
+    /// Creates a peer's durability marker before the peer's rows are created. The peer can then verify its storage
+    /// against the marker and does not have to wait for silos that have not joined yet. An existing marker is kept,
+    /// because it describes earlier rows.
     /// </summary>
     public static async Task PrepareAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)
@@ -145,7 +152,10 @@ internal static class PeerActivation
             await options.Of(peer.Key, peer.StorageId)!.PrepareAsync(moment, cancelled));
     }
 
-    /// <summary>Deletes the durability marker of a peer whose rows were deleted. A failure only wastes space.</summary>
+    /// <summary>
+    /// Deletes the durability marker of a peer whose rows were deleted. A failure is only logged, because a leftover
+    /// marker merely wastes space.
+    /// </summary>
     public static async Task ForgetAsync(
         PeerKey key, Guid storageId, WitnessOptions options, ILogger log, CancellationToken cancellationToken)
     {
@@ -161,8 +171,8 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Reads the durability marker. An unreadable marker is treated as missing, so the peer checks its storage with all
-    /// other voters instead.
+    /// Reads the durability marker. An unreadable marker is treated as missing, and the peer then asks all other voters
+    /// whether its database was rolled back.
     /// </summary>
     private static async Task<StorageWitness?> ReadAsync(
         PeerKey key, IWitness? witness, ILogger log, CancellationToken cancellationToken)

@@ -14,7 +14,8 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// Runs one peer and exclusively owns its replica. Requests, messages and storage results arrive through an inbox. Each
-/// turn feeds the queued inputs to the replica and then executes the resulting effects.
+/// iteration of the loop, called a turn, feeds the queued inputs to the replica and then executes the resulting
+/// effects.
 /// </summary>
 /// <remarks>Invariant: a turn never awaits, so a slow caller or database cannot block Raft.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -34,7 +35,10 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     internal const int MessagesMax = 16_384;
 
-    /// <summary>The maximum number of inputs per turn, so that a flood of inputs does not delay earlier ones.</summary>
+    /// <summary>
+    /// The maximum number of inputs that one loop iteration processes, so that a flood of inputs does not delay the
+    /// responses to earlier ones.
+    /// </summary>
     private const int BatchMax = 8_192;
 
     private static readonly TimeSpan RollbackTold = TimeSpan.FromMinutes(1);
@@ -59,8 +63,8 @@ public sealed class PeerLoop : IAsyncDisposable
     private int _tickQueued;
 
     /// <summary>
-    /// The time of the last log message about a caller's index that the group lacks. The message is rate-limited,
-    /// because any client can send an arbitrary index.
+    /// The timestamp at which the peer last logged that a caller has seen a higher log index than the group has. That
+    /// message is rate-limited, because any client can send an arbitrary index.
     /// </summary>
     private long? _rollbackToldAt;
     private volatile ReplicaStatus _status;
@@ -109,19 +113,24 @@ public sealed class PeerLoop : IAsyncDisposable
     internal PeerAddition? Addition { get; set; }
 
     /// <summary>
-    /// Whether the next activation renews storage that was rolled back, provided that this is the group's only peer.
+    /// Whether the peer recovers automatically from a database rollback at its next activation. This applies only if it
+    /// is the group's only peer.
     /// </summary>
     internal bool RenewsStorage { get; init; }
 
-    /// <summary>Whether the peer has stopped so that its storage can be renewed.</summary>
+    /// <summary>
+    /// Whether the peer has stopped after a database rollback and must be activated again to recover from the data
+    /// loss.
+    /// </summary>
     internal bool IsToBeRenewed => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
 
     /// <summary>
-    /// Called after each turn publishes a new status, starting no later than the second turn. Must not block.
+    /// A callback that runs after each loop iteration has published the peer's status. It may be skipped for the first
+    /// iteration. It must not block.
     /// </summary>
     internal Action? TurnEnded { get; init; }
 
-    /// <summary>The status at the end of the last turn.</summary>
+    /// <summary>The peer's status at the end of the last loop iteration.</summary>
     public ReplicaStatus Status => _status;
 
     /// <summary>
@@ -203,8 +212,8 @@ public sealed class PeerLoop : IAsyncDisposable
             }
             catch (Exception broken)
             {
-                // An invariant was violated or a command could not be parsed, so the peer must stop (rule 4). The loop
-                // keeps draining the inbox, so that pending and new requests get a response.
+                // An invariant was violated or a command could not be parsed, so the peer must stop (safety rule 4).
+                // The loop keeps draining the inbox, so that pending and new requests get a response.
                 HostLog.PeerBroken(_log, Key.ToString(), broken);
                 Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
             }
@@ -217,7 +226,8 @@ public sealed class PeerLoop : IAsyncDisposable
         for (int count = 0; count < BatchMax && _inbox.Reader.TryRead(out PeerInput? input); count++)
             Feed(input);
         Execute(_replica.EndTurn());
-        // Decide this only after a turn. Anything that wakes the replica causes a turn, so no tick is missed.
+        // An idle replica needs no timer ticks. Checking after each iteration is enough, because any input that wakes
+        // the replica also runs an iteration.
         if (_replica.IsQuiesced)
             _ticks.Remove(_tick);
         else
@@ -322,8 +332,8 @@ public sealed class PeerLoop : IAsyncDisposable
     }
 
     /// <summary>
-    /// Serializes and sends a snapshot in the background. A large snapshot takes seconds and must not block the peer or
-    /// the link.
+    /// Serializes and sends a snapshot in the background. A large snapshot takes seconds to serialize, which must not
+    /// block the peer loop or the connection to the other silo.
     /// </summary>
     private async Task SendSnapshotAsync(Envelope envelope)
     {

@@ -7,10 +7,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Executes a replica's storage effects and posts the results to its inbox.</summary>
+/// <summary>
+/// Performs the database operations that a replica requests, and posts their results to the peer's inbox.
+/// </summary>
 /// <remarks>
-/// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Each of them ends by
-/// posting an input, even if that input stops the peer.
+/// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Each operation ends
+/// by posting an input, even if that input stops the peer.
 /// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IWitness? witness, string owner, Action<PeerInput> post, TimeProvider time,
@@ -53,8 +55,8 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// Stops the peer if the work throws (rule 4), because the peer would otherwise wait forever for a result. Database
-    /// failures do not throw, because the work reports them as outcomes.
+    /// Stops the peer if a background operation throws (safety rule 4). Otherwise, the peer would wait forever for the
+    /// operation's result. Database failures are reported as results and do not throw.
     /// </summary>
     internal async Task GuardAsync(Task work)
     {
@@ -82,7 +84,8 @@ internal sealed class PeerStorageWorker(
     private async Task ReadEpochAsync(long epoch)
     {
         EpochReading? reading = await database.ReadEpochsAsync();
-        // The replica retries immediately, and a rejected database fails immediately. The delay prevents a busy loop.
+        // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
+        // pass its health check. The delay prevents a busy loop.
         if (reading is null)
             await Task.Delay(RetryMin, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         post(new PeerInput.EpochRead(epoch, reading is not null, reading?.EpochOf(key)));
@@ -90,17 +93,17 @@ internal sealed class PeerStorageWorker(
 
     private async Task WriteSnapshotAsync(Task before, SnapshotBytes snapshot)
     {
-        // A snapshot from the leader supersedes a local snapshot in progress, but their chunks are still written
-        // sequentially.
+        // Wait for the previous snapshot write, even if a snapshot from the leader has superseded it. Only one snapshot
+        // is written at a time.
         await before;
-        // Run outside the peer's turn, because a large snapshot takes seconds.
+        // Write on the thread pool instead of in the peer loop, because a large snapshot takes seconds.
         long? bytes = await Task.Run(() => Snapshots.WriteAsync(snapshot, _stopping.Token));
         post(new PeerInput.SnapshotWritten(snapshot.Epoch, snapshot.Id, bytes));
     }
 
     /// <summary>
-    /// Writes the durability marker, retrying until it is durable. A new activation must not participate before the
-    /// marker records it.
+    /// Writes the durability marker, retrying until the write succeeds. A newly activated peer must not participate in
+    /// its group until the marker records the activation.
     /// </summary>
     private async Task RecordAsync(StorageWitness record)
     {
@@ -110,8 +113,8 @@ internal sealed class PeerStorageWorker(
             try
             {
                 StorageMark held = witness is null ? record.Mark : await witness.WriteAsync(record, _stopping.Token);
-                // Post the conflict first, because the replica starts to participate as soon as it learns that the
-                // marker is durable.
+                // If the stored marker is ahead of this activation, report that conflict first. The replica starts to
+                // participate in its group as soon as it learns that the marker was written.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
                 post(new PeerInput.WitnessRecorded(record.Mark));
@@ -130,10 +133,13 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// Determines why the durability marker is ahead of this activation. The marker's writer committed its epoch to the
-    /// database first. If the stored epoch is at least that epoch and is higher than this activation's, another
-    /// activation has taken over. Otherwise, the database was rolled back.
+    /// Determines why the durability marker is ahead of this activation: either another activation has taken over the
+    /// peer, or the database was rolled back.
     /// </summary>
+    /// <remarks>
+    /// An activation commits its epoch to the database before it writes the marker. A takeover is therefore recognized
+    /// by an epoch in the database that is higher than this activation's epoch and at least as high as the marker's.
+    /// </remarks>
     private async Task<PeerInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
         EpochReading? reading;
@@ -154,11 +160,13 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// Retries the reactivation until the database reports definitively which activation owns the row (rule 4).
+    /// Retries the reactivation until the database reports definitively which activation owns the peer's row (safety
+    /// rule 4).
     /// </summary>
     private async Task ReactivateAsync(ReactivationRequest request)
     {
-        // The write in doubt must complete locally before the database can settle its outcome.
+        // Wait for the pending write call to return first. Only then can the reactivation determine whether that write
+        // committed.
         await _write;
         ExponentialBackoff backoff = CreateBackoff();
         while (!_stopping.IsCancellationRequested)

@@ -11,15 +11,15 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Recovers a single-peer group from possible data loss, such as a failover to a lagging standby or a restored backup.
-/// No other peer can report what was lost, so the group restarts from the remaining data as if it were restored from a
-/// snapshot file (rule 19).
+/// Recovers a single-peer group from possible data loss, for example after a failover to a lagging standby or after a
+/// backup was restored. No other peer can report what was lost, so the group restarts from the remaining data as if it
+/// were restored from a snapshot file (safety rule 19).
 /// </summary>
 /// <remarks>
-/// Invariants: no earlier token, revision or epoch is reissued. All sessions, leases and grants end. Nothing is granted
-/// until all former holders must have detected the loss.
-/// <para><c>pg_upgrade</c> loses no data, so revisions and their history continue after it. Tokens still jump and
-/// grants still end, because the upgrade erases the evidence of any earlier failover or restore.</para>
+/// Invariants: no earlier fencing token, revision or epoch is reissued. All sessions, leases and locks end. Nothing is
+/// granted until all former holders must have detected the loss.
+/// <para><c>pg_upgrade</c> loses no data, so revisions and their history continue after it. Fencing tokens still jump
+/// ahead and locks still end, because the upgrade erases the evidence of any earlier failover or restore.</para>
 /// </remarks>
 internal static class StorageRenewal
 {
@@ -27,16 +27,17 @@ internal static class StorageRenewal
     public const string Upgraded = "The server was upgraded with pg_upgrade.";
 
     /// <summary>
-    /// An upper bound on the number of lost entries. As an offset to the microsecond-based start index, it is less than
-    /// one hour.
+    /// An upper bound on the number of log entries that the database can have lost. Log indexes start at the current
+    /// time in microseconds, so skipping this many indexes corresponds to less than one hour.
     /// </summary>
     private const long LostEntriesMax = 1_000_000_000;
 
-    /// <summary>An upper bound on the number of terms whose elections are missing from the database.</summary>
+    /// <summary>An upper bound on the number of Raft terms that the database can have lost.</summary>
     private const long LostTermsMax = 1_000_000;
 
     /// <summary>
-    /// The minimum grace period. A lost session or lease may have had a longer TTL than any that remains in the data.
+    /// The minimum grace period after data loss, during which no locks are granted. A lost session or lease may have
+    /// had a longer TTL than any that remains in the database.
     /// </summary>
     private static readonly TimeSpan HoldBackMin = TimeSpan.FromMinutes(1);
 
@@ -64,9 +65,12 @@ internal static class StorageRenewal
         && loaded.Moment.System != last.System && loaded.Moment.Timeline <= 1
         && (last.Origin == 0 || RowOrigin.HaveSameTransaction(loaded.Moment.Origin, last.Origin));
 
-    /// <summary>Creates the renewed peer and its grace period.</summary>
+    /// <summary>
+    /// Creates the peer's new stored state after possible data loss, and computes the grace period during which no
+    /// locks are granted.
+    /// </summary>
     /// <param name="isUpgrade">Whether <c>pg_upgrade</c> is the only change to the database.</param>
-    /// <param name="now">The latest time of all known clocks.</param>
+    /// <param name="now">The latest time that the server or the database has reported.</param>
     /// <returns><see langword="null"/> if the group has other peers, which then handle the recovery.</returns>
     /// <exception cref="RecoveryException">The data was written by a newer version.</exception>
     public static (NewPeer Peer, TimeSpan HoldBack)? Make(LoadedPeer loaded, bool isUpgrade, DateTimeOffset now)
@@ -95,9 +99,9 @@ internal static class StorageRenewal
     }
 
     /// <summary>
-    /// Estimates the longest time for which a grant can still be in use. The TTLs in the lost entries are unknown.
-    /// Applications tend to reuse the same TTLs, so the estimate includes all remaining entries, even those of sessions
-    /// and leases that have ended.
+    /// Estimates the longest time for which a client can still use a lock that it held before the data loss. The TTLs
+    /// in the lost entries are unknown. Applications tend to reuse the same TTLs, so the estimate includes all
+    /// remaining entries, even those of sessions and leases that have ended.
     /// </summary>
     private static long LongestHoldUs(CoordinationState state, IReadOnlyList<Entry> entries)
     {

@@ -5,7 +5,7 @@ namespace Coordinator.Grains;
 
 /// <summary>A timer that is shared by all peer loops in a process that have the same tick interval.</summary>
 /// <remarks>
-/// Invariants: the timer runs only while a loop is subscribed, so a process whose groups are all quiesced does no work.
+/// Invariants: the timer runs only while a loop is subscribed, so a process whose groups are all idle does no work.
 /// Ticks never overlap.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -21,7 +21,9 @@ internal interface IPeerStorageLocation
 
     PeerDatabase Storage { get; }
 
-    /// <summary>Returns whether the peer is running and reports the purpose for which it was added.</summary>
+    /// <summary>
+    /// Returns whether the peer already runs at this location and reports why it was added to the group.
+    /// </summary>
     bool IsMade(PeerId peer);
 
     /// <summary>
@@ -41,7 +43,7 @@ internal interface IPeerStorageLocation
     Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Starts a stored peer if it is not running. The peer then reports the purpose for which it was added.
+    /// Starts a stored peer if it is not running. The peer's status reports then state why it was added to the group.
     /// </summary>
     Task RunAsync(PeerAddition addition, CancellationToken cancellationToken);
 }

@@ -4,14 +4,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Tracks members that are permanently lost because their rows are missing or they are quarantined. It selects them for
-/// automatic replacement one at a time, after the configured delay. Only the leader's silo does this, and a new leader
-/// restarts the delay.
+/// Tracks members that are permanently lost because their rows are missing or they are quarantined. Selects them for
+/// automatic replacement one at a time, after the configured delay. Only the leader's silo tracks lost members, so the
+/// delay starts again after a leadership change.
 /// </summary>
 internal sealed class LostPeers(HostedGroup group, TimeProvider time)
 {
     /// <summary>
-    /// The minimum time for which a peer must appear lost, because a silo's reports can lag behind its actions.
+    /// The minimum time for which a peer must appear lost before it counts as lost, because a silo's status reports can
+    /// be out of date.
     /// </summary>
     private static readonly TimeSpan SeenMin = TimeSpan.FromSeconds(2);
 
@@ -47,7 +48,8 @@ internal sealed class LostPeers(HostedGroup group, TimeProvider time)
     /// <summary>Returns the peer to replace now, or <see langword="null"/> if there is none.</summary>
     public PeerRecord? Next(GroupMembership membership, GroupView view)
     {
-        // Replace one peer at a time. A learner that is waiting to replace a lost peer comes first.
+        // Replace one peer at a time. An existing learner may be about to replace a lost peer, so wait until that
+        // change has finished.
         if (membership.ConfState.Learners.Any(
             learner => membership.Find(learner) is { } one && view.FactOf(one)?.Purpose is not { StaysLearner: true }))
         {

@@ -11,9 +11,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Drives membership changes to completion (rules 1, 9). On every silo, it deletes the data of peers that have left. On
-/// the leader's silo, it also proposes newly created peers, promotes learners that have caught up, swaps in
-/// replacements and, if configured, replaces lost peers.
+/// Drives membership changes to completion (safety rules 1 and 9). On every silo, it deletes the data of peers that
+/// have left the group. On the leader's silo, it also adds newly created peers to the group, promotes learners that
+/// have caught up, and completes peer replacements. If configured, it replaces lost peers automatically.
 /// </summary>
 /// <remarks>
 /// Each pass derives the next step from stored and reported state, so an interrupted change resumes under any leader.
@@ -41,8 +41,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts a pass if none is running and either the group has changed or a step is pending. Must not be called
-    /// concurrently.
+    /// Starts a reconciliation pass if the group has changed or a membership change is unfinished. Does nothing while a
+    /// pass is running. Must not be called concurrently.
     /// </summary>
     /// <returns><see langword="true"/> if the method must be called again even if nothing changes.</returns>
     public bool Poll()
@@ -72,7 +72,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The next leader or the next start resumes the step.
+            // The silo is stopping. The membership change is resumed by the next leader or after the next start.
         }
         catch (Exception problem)
         {
@@ -106,8 +106,9 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops a peer that has left the group and deletes its data. If its database is unavailable, which may be why it
-    /// was replaced, the next pass retries. Other membership changes do not wait for the deletion.
+    /// Stops a peer that has left the group and deletes its data. The peer's database may be unavailable, which is a
+    /// common reason for replacing a peer. In that case the next pass retries the deletion, and other membership
+    /// changes do not wait for it.
     /// </summary>
     private async Task RemoveDepartedAsync(PeerLoop left)
     {
@@ -125,10 +126,10 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         }
     }
 
-    /// <summary>Performs the leader's next membership step.</summary>
+    /// <summary>Performs the next step of a membership change on the leader.</summary>
     /// <returns>
-    /// <see langword="true"/> if work remains. This includes any lost peer or learner, because elapsed time alone can
-    /// enable the next step.
+    /// <see langword="true"/> if work remains. This is the case while the group has a learner or a lost peer, because
+    /// the next step can become possible merely through the passage of time.
     /// </returns>
     private async Task<bool> TakeStepAsync(ReplicaStatus leader, GroupView view)
     {
@@ -173,7 +174,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
         bool learns = membership.ConfState.Learners.Contains(peer.Id);
         if (learns && _lost.IsLost(peer.Id))
             return await ChangeAsync(new PeerChange { Remove = peer.Id.Value });
-        // The peer's silo is unreachable, so the purpose of the peer is not known yet.
+        // The peer's silo is unreachable, so it has not reported why the peer was added. Wait for its report.
         if (view.FactOf(peer) is not { } fact)
             return false;
         if (fact.Purpose is null)
@@ -185,8 +186,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
     }
 
     /// <summary>
-    /// Swaps the peer for the one that it replaces in a single joint change. If the replaced peer is the leader, it
-    /// transfers leadership first.
+    /// Promotes the new peer and removes the peer that it replaces, in a single membership change. If the replaced peer
+    /// is the leader, leadership is transferred first.
     /// </summary>
     private async Task<bool> ReplaceAsync(
         ReplicaStatus leader, PeerRecord peer, PeerId replaced, bool learns, GroupView view)

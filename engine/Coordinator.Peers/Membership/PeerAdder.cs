@@ -7,12 +7,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Adds a peer from the leader's silo. It first creates the peer's rows at the target location and then adds the peer
-/// to the membership as a learner (rule 1).
+/// Adds a peer to a group. This class runs on the leader's silo. It first creates the peer's rows at the target
+/// location and then adds the peer to the membership as a learner (safety rule 1).
 /// </summary>
 /// <remarks>
-/// Invariant: one nonce adds exactly one peer, regardless of retries and interruptions. If a peer was created but not
-/// proposed, the next leader proposes it.
+/// Invariant: all requests with the same nonce add exactly one peer, regardless of retries and interruptions. If a peer
+/// was created but not yet added to the membership, the next leader adds it.
 /// </remarks>
 internal sealed class PeerAdder(HostedGroup group, ILogger log)
 {
@@ -52,8 +52,9 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     /// <summary>
-    /// Proposes a created peer as a learner. If the proposal is rejected or lost, the peer's rows remain. They are
-    /// proposed again, or become orphaned once their ID is assigned to another peer.
+    /// Proposes adding a newly created peer to the group as a learner. If the proposal is rejected or lost, the peer's
+    /// rows remain. The peer is then proposed again later, unless its ID has been assigned to another peer, which
+    /// leaves the rows orphaned.
     /// </summary>
     public async Task<ClusterAnswer> ProposeAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
@@ -64,7 +65,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             Silo = peer.Silo,
         };
         var change = new ChangePeers { Changes = { new PeerChange { Add = add } } };
-        // Propose only to a local leader. A remote leader discovers unproposed peers automatically.
+        // Do not forward the command. If the leader has moved to another silo, that leader discovers the new peer and
+        // adds it automatically.
         CommandAnswer answer = await group.Gateway.ExecuteHereAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, cancellationToken);
         if (answer.Result.Error != ErrorCode.Ok)
@@ -132,8 +134,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     /// <summary>
-    /// Reports an unknown outcome instead of a rejection, because the current leader will propose the created peer
-    /// again.
+    /// Creates the response for a peer that was created but is not a member yet. The outcome is reported as unknown
+    /// instead of rejected, because the leader will try again to add the peer.
     /// </summary>
     private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Refused(
         ErrorCode.OutcomeUnknown, $"Peer {peer.Id} was created but has not joined the group yet. It may still join automatically. Retry with the same nonce. {why}");

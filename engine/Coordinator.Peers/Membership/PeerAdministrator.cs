@@ -16,8 +16,8 @@ namespace Coordinator.Peers;
 internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, ILogger log) : IAsyncDisposable
 {
     /// <summary>
-    /// How long to wait for fresh reports from other silos, which lag slightly, for example right after the last silo
-    /// was upgraded.
+    /// How long to wait for up-to-date status reports from the other silos. The reports lag slightly, for example right
+    /// after the last silo was upgraded.
     /// </summary>
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
@@ -31,8 +31,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     {
         if (request.RequestCase == ClusterRequest.RequestOneofCase.Describe)
             return Described();
-        // The calling gateway looks for the leader. In the embedded host, the leader is always local or about to be
-        // elected.
+        // Reject the request if the leader is not local, so that the calling gateway looks for the leader. The embedded
+        // host skips this check, because its leader is always local or about to be elected.
         if (!group.Host.IsAlone && group.Gateway.Leader() is null)
             return Refused(group.Gateway.IsReady ? ErrorCode.NotLeader : ErrorCode.NoQuorum);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
@@ -71,7 +71,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private ClusterAnswer OfInstances(Func<InstanceTable, InstanceReports> ask)
     {
-        // Below this feature level, a silo in the cluster could store a rollout's secret value unencrypted.
+        // Rollouts require this feature level. Below it, a silo that runs an older version could store a secret value
+        // of a rollout unencrypted.
         if (group.View().FeatureLevel < FeatureLevels.Releases)
             return Refused(ErrorCode.MemberNotUpgraded);
         lock (_instances)
@@ -127,7 +128,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         if (answer.Result.Error != ErrorCode.Ok)
             return Refused(answer.Result.Error, answer.Message);
         ClusterAnswer confirmed = Described();
-        // The published status may not reflect the command yet.
+        // The peer's published status may still show the old feature level, so report the level that was just
+        // committed.
         if (confirmed.Group is { } now)
             now.FeatureLevel = Math.Max(now.FeatureLevel, level);
         return confirmed;
@@ -143,8 +145,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private async Task<ClusterAnswer> RemoveAsync(PeerId peer)
     {
-        // Wait out an election so that the check below always runs. A closed link reveals a lost voter sooner than a
-        // timeout does.
+        // Wait for any election to finish, so that the quorum check below always runs. That check detects a lost voter
+        // from its closed connection, which is sooner than Raft's timeout.
         if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
             return NobodyLeads(group);
         if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))

@@ -11,10 +11,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Creates and starts a peer at one location before the leader proposes it as a member (rule 1).</summary>
+/// <summary>
+/// Creates and starts a peer at one location before the leader proposes it as a member (safety rule 1).
+/// </summary>
 /// <remarks>
-/// Invariants: the storage ID is random and unique to this database. One nonce creates exactly one peer, regardless of
-/// retries. The data of other peers is never modified.
+/// Invariants: the storage ID is random and unique to this database. All requests with the same nonce create exactly
+/// one peer. The data of other peers is never modified.
 /// </remarks>
 internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
 {
@@ -46,7 +48,8 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
             return await KnownAsync(known, purpose, cancellationToken);
         if (id.IsNone)
             return new PeerMade();
-        // The leader must first finish the addition that was interrupted at this location.
+        // An interrupted request has already created a peer with this ID here. The leader must finish adding that peer
+        // first.
         if (location.IsMade(id))
             return Refused(ErrorCode.PeerChangeInProgress);
         if (location.Other(purpose) is { } other)
@@ -92,9 +95,9 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
     }
 
     /// <summary>
-    /// Adopts existing rows whose peer ID no member has had yet. An earlier attempt created them and was interrupted or
-    /// had an unknown outcome. If the rows record a purpose, that earlier addition is completed. Otherwise, they are
-    /// used for the current addition.
+    /// Reuses the rows of a peer that was stored but never became a member, because an earlier attempt was interrupted
+    /// or had an unknown outcome. If the rows record which request created them, that earlier request is completed.
+    /// Otherwise, the rows are used for the current request.
     /// </summary>
     private async Task<PeerMade> TakeAsync(PeerAddition addition, CancellationToken cancellationToken)
     {

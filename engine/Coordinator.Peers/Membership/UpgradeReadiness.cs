@@ -6,17 +6,18 @@ namespace Coordinator.Peers;
 /// <param name="Level">The highest supported feature level, or 0 for an older version that does not report it.</param>
 internal readonly record struct SiloLevel(string Silo, int Level);
 
-/// <summary>
-/// Checks whether the whole cluster is ready for a feature level (rule 25). A group's leader checks only its own
-/// members, which is not enough. A silo without a peer can be assigned one at any time, and raising one group is
-/// irreversible even if the next group fails.
-/// </summary>
+/// <summary>Checks whether the whole cluster is ready for a feature level upgrade (safety rule 25).</summary>
+/// <remarks>
+/// A group's leader checks only its own members, which is not enough for two reasons. A silo without a peer can be
+/// assigned one at any time. Also, the upgrade of one group cannot be undone if the upgrade of the next group fails.
+/// </remarks>
 internal static class UpgradeReadiness
 {
-    // Servers have reported their level since level 10. This value stays fixed in later versions.
+    // The feature level assumed for a server that reports none. Servers have reported their level since level 10, so
+    // this value must not change in later versions.
     private const int UnreportedLevel = FeatureLevels.HoldsApart;
 
-    /// <summary>Returns the highest level that an operator can currently confirm for this group.</summary>
+    /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>
     public static int PossibleLevel(GroupView group, IReadOnlyList<SiloLevel> silos) => Math.Max(
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
@@ -24,9 +25,9 @@ internal static class UpgradeReadiness
     /// <param name="told">The level that the silo reported, as in <see cref="SiloLevel.Level"/>.</param>
     public static bool Applies(int told, int level) => level <= (told == 0 ? UnreportedLevel : told);
 
-    /// <summary>Returns the reason why the level cannot be raised.</summary>
+    /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
     /// <param name="silos">The other reachable silos.</param>
-    /// <param name="groups">All groups except the one being raised, which its own leader checks.</param>
+    /// <param name="groups">All groups except the one being upgraded, which its own leader checks.</param>
     /// <returns><see langword="null"/> if this silo knows of no obstacle.</returns>
     public static string? WhyNot(int level, IReadOnlyList<SiloLevel> silos, IEnumerable<GroupView> groups)
     {

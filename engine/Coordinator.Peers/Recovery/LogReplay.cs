@@ -52,7 +52,8 @@ internal sealed class LogReplay
             return;
         }
         Command? command = entry.Data.IsEmpty ? null : Command.Parser.ParseFrom(entry.Data.Span);
-        // This version cannot interpret the entries that a newer version wrote after this point (rule 25).
+        // The entry upgrades the group to a feature level that this version does not support, so later entries could be
+        // misinterpreted (safety rule 25).
         if (command?.RaiseFeatureLevel is { } raise && raise.Level > FeatureLevels.Known)
         {
             throw new RecoveryException(

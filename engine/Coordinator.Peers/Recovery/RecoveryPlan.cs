@@ -5,7 +5,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains.Recovery;
 
-/// <summary>Describes what can be recovered from a group that has lost its quorum.</summary>
+/// <summary>
+/// Describes what can be recovered from a group that has lost its quorum. The plan is based on the log of one surviving
+/// peer, called the best log.
+/// </summary>
 /// <remarks>
 /// Invariant: the best log contains every entry that any survivor knows to be committed. Among such logs, it is the one
 /// that Raft would elect.
@@ -32,17 +35,19 @@ public sealed record RecoveryPlan
     public required Survivor Best { get; init; }
 
     /// <summary>
-    /// The highest index that a survivor knows to be committed. Later entries of the best log may or may not be
-    /// committed.
+    /// The highest log index that any surviving peer knows to be committed. Later entries in the log of
+    /// <see cref="Best"/> may or may not be committed.
     /// </summary>
     public required long CertainIndex { get; init; }
 
-    /// <summary>The state after applying the entire best log.</summary>
+    /// <summary>
+    /// The state after applying the entire log of <see cref="Best"/>, the peer that the recovery is based on.
+    /// </summary>
     public required CoordinationState State { get; init; }
 
     /// <summary>
-    /// The voters at <see cref="CertainIndex"/> or at the end of the log, including both halves of a joint
-    /// configuration.
+    /// All peers that are voters at <see cref="CertainIndex"/> or at the end of the log. During a membership change,
+    /// this includes both the old and the new voters.
     /// </summary>
     public required IReadOnlyList<PeerId> Voters { get; init; }
 
@@ -57,8 +62,9 @@ public sealed record RecoveryPlan
     public required bool LostCouldCommit { get; init; }
 
     /// <summary>
-    /// Returns the first index at which the survivor's log conflicts with or extends beyond the best log, or
-    /// <see langword="null"/> if there is none.
+    /// Returns the first index at which the survivor's log conflicts with or extends beyond the log of
+    /// <see cref="Best"/>, or <see langword="null"/> if there is no such index. The recovery discards the survivor's
+    /// entries from that index on.
     /// </summary>
     public long? DroppedFrom(Survivor survivor)
     {
@@ -108,7 +114,10 @@ public sealed record RecoveryPlan
     }
 
     /// <summary>Determines the lost voters and whether a quorum remains.</summary>
-    /// <param name="memberships">The memberships that may have been in effect last. A quorum must hold in both.</param>
+    /// <param name="memberships">
+    /// The two memberships that may have been in effect when the group failed. The group has a quorum only if it has
+    /// one in both.
+    /// </param>
     private static RecoveryPlan Judge(GroupMembership[] memberships, RecoveryPlan plan)
     {
         bool IsHere(GroupMembership membership, PeerId voter) => plan.Survivors.Any(

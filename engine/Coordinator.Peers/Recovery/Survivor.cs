@@ -7,8 +7,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains.Recovery;
 
 /// <summary>
-/// The stored data of one peer, with all checksums verified. Its log reaches its commit index unless the log is
-/// corrupt.
+/// The stored data of one surviving peer, with all checksums verified. The log contains all entries up to the peer's
+/// commit index, unless the log is corrupt.
 /// </summary>
 /// <param name="Source">The display name of the database that the data was read from.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -17,24 +17,24 @@ public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
     public PeerKey Key => Stored.Key;
 
     /// <summary>
-    /// The evidence that this data is older than the state with which the peer last voted, or <see langword="null"/> if
-    /// there is none. Such a peer must not vote again and does not count toward a quorum, but its log can still be the
-    /// best remaining one.
+    /// A description of the evidence that the peer's database was rolled back, or <see langword="null"/> if there is
+    /// none. Such a peer must not vote again and does not count toward a quorum, but the recovery can still use its
+    /// log.
     /// </summary>
     public string? WentBack { get; init; }
 
     /// <summary>
     /// A description of the corruption in the log, or <see langword="null"/> if the log is intact. Only the entries
-    /// before the corruption are loaded. Such a peer cannot start and does not count toward a quorum, but its log can
-    /// still be the best remaining one.
+    /// before the corruption are loaded. Such a peer cannot start and does not count toward a quorum, but the recovery
+    /// can still use its log.
     /// </summary>
     public string? Damage { get; init; }
 
     public SnapshotPointer Snapshot => Stored.Snapshot.Pointer;
 
     /// <summary>
-    /// The highest index that is both available and known to be committed. It includes the snapshot, and is capped at
-    /// the end of a corrupt log.
+    /// The highest log index that is both available and known to be committed. It is at least the index of the
+    /// snapshot. If the log is corrupt, it does not exceed the last readable entry.
     /// </summary>
     public long CommitIndex => Math.Max(Math.Min(Stored.HardState.Commit, LastIndex), Snapshot.Index);
 

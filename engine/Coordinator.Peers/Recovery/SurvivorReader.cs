@@ -79,7 +79,8 @@ public static class SurvivorReader
             }
             catch (Exception e) when ((damage = DescribeDamage(e)) is not null)
             {
-                // None of the peer's data is usable.
+                // None of the peer's data is usable. The exception filter has captured the description, and the peer is
+                // recorded as corrupt below.
             }
             if (damage is null)
                 continue;
@@ -90,8 +91,9 @@ public static class SurvivorReader
     }
 
     /// <summary>
-    /// Begins a read-only transaction that lasts until the connection closes. It forces primary key scans, so that a
-    /// corrupt page fails only the queries that need one of its rows, and only after all preceding rows were returned.
+    /// Begins a read-only transaction that lasts until the connection closes. The transaction forces primary key scans.
+    /// A corrupt page then fails only the queries that need one of its rows, and those queries still return all
+    /// preceding rows.
     /// </summary>
     private static async Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
@@ -117,9 +119,9 @@ public static class SurvivorReader
     }
 
     /// <summary>
-    /// Reads one peer. Log entries that the snapshot covers are skipped, because they are kept only for slow followers.
-    /// A corrupt log is read up to the corruption. A silo would not start a peer with corruption anywhere, so such a
-    /// peer does not count as a voter.
+    /// Reads the stored data of one peer. Log entries that are already contained in the snapshot are skipped, because
+    /// they are kept only for slow followers. A corrupt log is read up to the first corrupt entry. A peer with any
+    /// corruption does not count as a voter, because a silo would not start it.
     /// </summary>
     private static async Task<Survivor> ReadPeerAsync(
         string source, Guid clusterId, NpgsqlConnection connection, PeerKey key, CancellationToken cancellationToken)
@@ -128,8 +130,8 @@ public static class SurvivorReader
         PeerRow row = (await PeerRow.ReadAsync(connection, key))!;
         ReadOnlyMemory<byte> snapshot = await SnapshotChunks.ReadAsync(connection, key, row.Snapshot);
         List<Entry> single = [], batched = [], entries = [];
-        // Read each table as far as possible, so that corruption in one table does not discard earlier entries in the
-        // other.
+        // Log entries are stored in two tables. Read each table as far as possible, so that corruption in one table
+        // does not discard earlier entries in the other.
         string? damage = await TryAsync(() => LogReader.ReadSingleAsync(connection, key, row.Snapshot.Index, single));
         string? batchDamage = await TryAsync(() => LogReader.ReadBatchedAsync(connection, key, row.Snapshot.Index, batched));
         damage ??= batchDamage;
@@ -140,7 +142,8 @@ public static class SurvivorReader
         catch (CorruptRowException e)
         {
             damage ??= e.Row;
-            // The first entries may be missing, and there may be entries beyond the last index in the peer's row.
+            // Keep only a usable prefix of the corrupt log. Discard all entries if they do not start right after the
+            // snapshot, and discard entries beyond the last index in the peer's row.
             if (entries.Count > 0 && entries[0].Index != row.Snapshot.Index + 1)
                 entries.Clear();
             entries.RemoveAll(entry => entry.Index > row.LastIndex);
@@ -174,7 +177,8 @@ public static class SurvivorReader
     private static string? DescribeDamage(Exception problem) =>
         DamagedStorage.Describe(problem) ?? DamagedStorage.DescribeIfItLasts(problem);
 
-    // A running silo may still have a quorum, and would keep writing during the read.
+    // Recovery requires that no silo uses the database. A running silo may still have a quorum, and would keep writing
+    // during the read.
     private static async Task RequireUnusedAsync(
         NpgsqlConnection connection, string source, CancellationToken cancellationToken)
     {

@@ -5,7 +5,8 @@ using Coordinator.Replica;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The operations that a silo needs from its links to the other silos. None of them blocks on another silo.
+/// The operations through which a silo communicates with the other silos. None of them blocks the calling thread while
+/// it waits for another silo.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterTransport
@@ -17,7 +18,7 @@ public sealed record ClusterTransport
 
     /// <summary>
     /// Forwards a request without retrying. A request that fails with <see cref="ErrorCode.OutcomeUnknown"/> may have
-    /// been executed. After any other failure, it was not executed (rule 15).
+    /// been executed. After any other failure, it was not executed (safety rule 15).
     /// </summary>
     public required Func<string, ForwardedRequest, CancellationToken, Task<ForwardedAnswer>> AskAsync { get; init; }
 

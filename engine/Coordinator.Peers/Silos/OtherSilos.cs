@@ -8,9 +8,10 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// The latest reports of the other silos about themselves and their peers of one group. This type is thread-safe.
+/// Stores the latest status that each other silo has reported about itself and about its peers of one group. This type
+/// is thread-safe.
 /// </summary>
-/// <remarks>Invariant: a silo's report is discarded when its link closes.</remarks>
+/// <remarks>Invariant: a silo's report is discarded when the connection to that silo closes.</remarks>
 /// <param name="siloOf">
 /// Returns the silo of a member. If <see langword="null"/>, the silo named in the membership is used.
 /// </param>
@@ -51,7 +52,10 @@ internal sealed class OtherSilos(
         _facts[silo] = Of(facts, own);
     }
 
-    /// <summary>Returns whether the silo's own status has changed, ignoring its peers.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="facts"/> differs from the silo's previous report. Only the status of the silo
+    /// itself is compared, not that of its peers.
+    /// </summary>
     public bool IsChanged(string silo, SiloFacts facts) =>
         !_facts.TryGetValue(silo, out ToldFacts told) || told != Of(facts, told.Own);
 
@@ -92,8 +96,8 @@ internal sealed class OtherSilos(
     public static string? NameOf(long server) => server == 0 ? null : $"{server}";
 
     /// <summary>
-    /// Returns the remote silo that hosts the leader of the latest term with a known leader. Returns
-    /// <see langword="null"/> if there is no leader, the leader is local, or its silo is unreachable.
+    /// Returns the remote silo that hosts the most recent known leader. Returns <see langword="null"/> if there is no
+    /// leader, the leader is local, or its silo is unreachable.
     /// </summary>
     /// <param name="local">
     /// The status of the most up-to-date local peer, or <see langword="null"/> if there is none.
@@ -107,7 +111,8 @@ internal sealed class OtherSilos(
         {
             foreach (GroupFact fact in FactsOf(silo))
             {
-                // Use only the leader's own report, because its followers learn of it slightly later.
+                // Use only reports in which a peer names itself as the leader. Followers learn of a new leader slightly
+                // later.
                 if (fact.LeaderPeerId == fact.PeerId && fact.Term > best.Term)
                     best = (fact.Term, silo);
             }

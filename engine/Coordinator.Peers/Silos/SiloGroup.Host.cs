@@ -9,12 +9,15 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both, a location
-/// is a silo.
+/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both cases, the
+/// storage location of a peer is identified by a silo ID.
 /// </summary>
 public sealed partial class SiloGroup
 {
-    /// <summary>This silo's member whose storage is lost, or <c>PeerId.None</c> if there is none.</summary>
+    /// <summary>
+    /// The group member that is assigned to this silo but whose storage is lost, or <c>PeerId.None</c> if there is
+    /// none.
+    /// </summary>
     private PeerId _lost;
 
     Guid IPeerHost.ClusterId => ClusterId;
@@ -28,8 +31,8 @@ public sealed partial class SiloGroup
     TimeSpan? IPeerHost.ReplaceLostAfter => Others is null ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
     /// <summary>
-    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because the silo
-    /// serves through the other silos.
+    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because this silo
+    /// then forwards requests to the other silos.
     /// </summary>
     bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
     { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
@@ -85,7 +88,7 @@ public sealed partial class SiloGroup
             ClusterId = ByteString.CopyFrom(ClusterId.ToByteArray()),
             Purpose = purpose,
         };
-        // Use a timeout, because other changes wait for this one.
+        // Use a timeout, because all other membership changes of the group are blocked until this request completes.
         using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
         ForwardedAnswer answer;
@@ -106,14 +109,17 @@ public sealed partial class SiloGroup
             : PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {answer.Failure.Message}");
     }
 
-    /// <summary>Treats an unreported peer as missing if its silo runs all peers that are in its database.</summary>
+    /// <summary>
+    /// Returns whether a peer for which no silo reports a status is missing. It is missing if its silo has already
+    /// started every peer in its database.
+    /// </summary>
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
 
     AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
-        // An unreported learner is not lost, because it has only just been created.
+        // Only a voter can be described as lost. A learner without a status report has probably just been created.
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
             return AbsentPeer.Lost(Others is null

@@ -6,7 +6,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Grains;
 
-/// <summary>Handles the events that the links to other silos raise for this group. The methods never block.</summary>
+/// <summary>
+/// Handles the events that the connections to other silos raise for this group. The methods never block.
+/// </summary>
 public sealed partial class SiloGroup
 {
     private static readonly TimeSpan ForeignTold = TimeSpan.FromMinutes(1);
@@ -51,7 +53,8 @@ public sealed partial class SiloGroup
     }
 
     /// <summary>
-    /// Handles a lost link. If the leader was on that silo, its local followers campaign immediately (rule 26).
+    /// Handles a lost connection to another silo. If the leader was on that silo, the local followers start an election
+    /// without waiting for the election timeout (safety rule 26).
     /// </summary>
     internal void LinkLost(string silo)
     {
@@ -61,7 +64,8 @@ public sealed partial class SiloGroup
         foreach (PeerLoop peer in Peers)
         {
             ReplicaStatus status = peer.Status;
-            // Before the first election, the peers may be waiting for the first peer in the election order to campaign.
+            // A new group has no leader yet. Its peers wait for the designated first candidate to start the election,
+            // so treat the loss of that candidate like the loss of a leader.
             PeerId awaited = status.Leader.IsNone && IsUntouched(status) ? FirstOf(status.Membership) : status.Leader;
             if (awaited != peer.Peer && status.Membership.Find(awaited)?.Silo == silo)
                 LostLeader.Forget(peer, awaited, other => Others!.IsUp(other.Silo), _time);
@@ -93,9 +97,9 @@ public sealed partial class SiloGroup
             : await Gateway.AnswerForwardedAsync(request, abandoned);
 
     /// <summary>
-    /// Starts a new group's first election. The first peer in the <see cref="LeaderElectionOrder"/> campaigns
-    /// immediately, so that leaders are balanced from the start. Until a majority is running, it campaigns again after
-    /// each election timeout.
+    /// Starts a new group's first election. The first peer in the <see cref="LeaderElectionOrder"/> becomes a candidate
+    /// immediately, so that leaders are balanced across the silos from the start. Until a majority is running, that
+    /// peer tries again after each election timeout.
     /// </summary>
     internal void BeginFirstElection()
     {
@@ -107,8 +111,8 @@ public sealed partial class SiloGroup
     }
 
     /// <summary>
-    /// Delays the peer's first campaign if the first peer in the election order is on a reachable silo. Otherwise,
-    /// whichever peer started first would become the leader.
+    /// Delays the peer's first election if the designated first candidate of the new group is on a reachable silo.
+    /// Otherwise, whichever peer started first would become the leader.
     /// </summary>
     private void LeaveFirstElection(PeerLoop peer)
     {

@@ -12,9 +12,9 @@ namespace Coordinator.Grains;
 
 /// <summary>One group in a silo of a cluster, or in the embedded host, which runs all peers of the group.</summary>
 /// <remarks>
-/// Invariants: a peer runs only after its activation has committed (rule 2). In a cluster, it runs only after a
-/// majority of silos has accepted this process under its silo ID, or after the leader's silo has requested a new peer
-/// here (rule 27).
+/// Invariants: a peer runs only after its activation has committed (safety rule 2). In a cluster, a majority of silos
+/// must also have accepted this process as the owner of its silo ID, unless the leader's silo has requested the peer
+/// (safety rule 27).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
@@ -62,7 +62,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal IReadOnlyList<PeerLoop> Peers => Hosted.Peers;
 
     /// <summary>
-    /// Whether all peers in the database are running. If so, any member of this silo that is not running is lost.
+    /// Whether this silo has started all peers in its database. After that, a member that is assigned to this silo but
+    /// is not running counts as lost.
     /// </summary>
     internal bool AllRun => _silo.AllRun;
 
@@ -102,8 +103,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         };
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();
-        // Do this after attaching the peer, because only attached peers are notified if the first candidate's silo is
-        // lost.
+        // Delay the first election only after the peer is attached. Only attached peers are notified if the silo of the
+        // designated first candidate fails.
         LeaveFirstElection(peer);
     }
 
@@ -145,8 +146,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the receiver's silo from the sender's membership. A new peer has no membership yet, so the silos'
-    /// reports are the fallback.
+    /// Returns the silo that hosts the message's receiver, according to the sender's membership list. A new peer has no
+    /// membership list yet, so the status reports of the other silos are the fallback.
     /// </summary>
     private string? SiloOf(Envelope envelope) =>
         Find(envelope.From)?.Status.Membership.Find(envelope.To)?.Silo ?? Others?.SiloOf(envelope.To);

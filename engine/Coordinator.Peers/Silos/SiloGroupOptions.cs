@@ -28,7 +28,7 @@ public sealed record SiloGroupOptions
     public IReadOnlyList<ClusterMember> Silos { get; init; } = [];
 
     /// <summary>
-    /// The number of groups in the cluster. It is fixed at bootstrap and must match the stored value (rule 21).
+    /// The number of groups in the cluster. It is fixed at bootstrap and must match the stored value (safety rule 21).
     /// </summary>
     public int Groups { get; init; } = 1;
 
@@ -53,7 +53,8 @@ public sealed record SiloGroupOptions
     internal uint SecretKey { get; init; }
 
     /// <summary>
-    /// Returns the feature levels of the standby processes that may later run this embedded host's peers.
+    /// A callback that returns the feature levels that the standby processes support. A standby process may later take
+    /// over the peers of this embedded host.
     /// </summary>
     internal Func<IReadOnlyList<SiloLevel>> OtherLevels { get; init; } = () => [];
 
@@ -63,12 +64,12 @@ public sealed record SiloGroupOptions
     /// <summary>How long startup waits for a peer's database to become available.</summary>
     public TimeSpan ActivationTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a stopping silo waits for another silo to take over leadership.</summary>
+    /// <summary>How long a stopping silo waits for other silos to take over the leadership of its groups.</summary>
     public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long the peers of a new group wait for the designated first candidate while its silo is reachable. The value
-    /// covers the difference in startup time between silos that start together.
+    /// How long the peers of a new group wait for the designated first candidate to start the election, as long as its
+    /// silo is reachable. The value covers the difference in startup time between silos that start together.
     /// </summary>
     public TimeSpan FirstTurn
     {

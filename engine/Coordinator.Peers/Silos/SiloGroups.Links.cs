@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Dispatches events from the links to other silos to the affected groups. The event handlers never block.
+/// Dispatches events from the connections to other silos to the affected groups. The event handlers never block.
 /// </summary>
 public sealed partial class SiloGroups
 {
@@ -47,15 +47,17 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>
-    /// Bootstraps or discovers the cluster, and starts the peers in this silo's database. The links must already be
-    /// started. The method has no timeout and completes when the peers are running or the silo is known to have none.
+    /// Bootstraps or discovers the cluster, and starts the peers in this silo's database. The transport to the other
+    /// silos must already be started. The method has no timeout and completes when the peers are running or the silo is
+    /// known to have none.
     /// </summary>
     /// <exception cref="GroupStartException">
     /// A stored peer cannot be activated. The message names the peer and the reason.
     /// </exception>
     public async Task<Guid> JoinAsync(CancellationToken cancellationToken)
     {
-        // Subscribe only now, because there were no links to publish on earlier.
+        // Subscribe to health changes only now, because the status cannot be published before the transport has
+        // started.
         Storage.HealthChanged += _ => _publisher!.PublishNow();
         _publisher!.Start();
         (ClusterId, IReadOnlyList<StoredPeer> peers) = await WithNoticeAsync(Founding!.SettleAsync(cancellationToken));
@@ -141,7 +143,8 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>
-    /// Transfers all local leaderships to other silos. Call this method while the links are still up (rule 26).
+    /// Transfers the leadership of all groups that this silo leads to other silos. Call this method while the
+    /// connections to those silos are still open (safety rule 26).
     /// </summary>
     public async Task HandOverAsync()
     {
@@ -157,8 +160,8 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>
-    /// Publishes the status immediately if all peers are running. During startup, a single report at the end replaces
-    /// one report per peer.
+    /// Publishes this silo's status immediately, unless peers are still being started. Startup publishes a single
+    /// report at its end instead of one report per peer.
     /// </summary>
     internal void PublishNow()
     {

@@ -7,16 +7,19 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>All groups of the cluster in one silo. They share one database and one set of links.</summary>
+/// <summary>
+/// All groups of the cluster in one silo. They share one database and one set of connections to the other silos.
+/// </summary>
 /// <remarks>
-/// Invariants: the number of groups is the one that the cluster was bootstrapped with (rule 21). Either all groups were
-/// bootstrapped or none was (rule 1).
+/// Invariants: the number of groups is the one that the cluster was bootstrapped with (safety rule 21). Either all
+/// groups were bootstrapped or none was (safety rule 1).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroups : IAsyncDisposable
 {
     /// <summary>
-    /// The number of groups that are loaded concurrently. It keeps the database busy without overloading it.
+    /// The maximum number of groups that are loaded concurrently. The value keeps the database busy without overloading
+    /// it.
     /// </summary>
     private const int LoadsMax = 32;
 
@@ -40,7 +43,8 @@ public sealed partial class SiloGroups : IAsyncDisposable
             HostLog.StorageTrusted(log);
         if (transport is null)
             return;
-        // Queries about the whole cluster can use any group's channel.
+        // Bootstrap requests concern the whole cluster, so they can be sent through the OtherSilos instance of any
+        // group.
         Founding = new ClusterFounding(database, options, Groups[0].Others!, time, log);
         _publisher = new SiloStatusPublisher(this, transport.Tell, time);
         Hosted.OnGroupChanged = _publisher.GroupChanged;
@@ -79,7 +83,8 @@ public sealed partial class SiloGroups : IAsyncDisposable
     internal SiloReport Report { get; private set; } = new() { Program = ProgramVersion.Number };
 
     /// <summary>
-    /// Whether all peers in the database are running. If so, any member of this silo that is not running is lost.
+    /// Whether this silo has started all peers in its database. After that, a member that is assigned to this silo but
+    /// is not running counts as lost.
     /// </summary>
     internal bool AllRun { get; private set; }
 
@@ -132,7 +137,8 @@ public sealed partial class SiloGroups : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        // In a cluster, the log time was already committed before leadership was transferred.
+        // Only the embedded host commits the log time here. A cluster silo has already done so before it transferred
+        // leadership.
         if (_transport is null)
             await Task.WhenAll(Groups.Select(group => group.Hosted.RecordTimeAsync(Options.HandOverTimeout)));
         await Hosted.DisposeAsync();

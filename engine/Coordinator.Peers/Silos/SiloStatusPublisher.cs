@@ -27,7 +27,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     public void GroupChanged(int group) => _changed.Add(group);
 
     /// <summary>
-    /// Immediately announces that this silo is stopping, so that no more leaderships are transferred to it.
+    /// Immediately announces that this silo is stopping, so that other silos no longer transfer leadership to it.
     /// </summary>
     public void PublishStopping()
     {
@@ -61,7 +61,7 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The other silos notice when the links close.
+            // No final status is sent. The other silos detect the shutdown when their connections to this silo close.
         }
     }
 
@@ -69,8 +69,8 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     {
         lock (_gate)
         {
-            // Read AllRun before listing the peers, because once it is set, a peer that is missing from the list counts
-            // as lost.
+            // Read AllRun before listing the peers. If AllRun is true, other silos treat any peer that is missing from
+            // the list as lost.
             SiloFacts facts = new()
             {
                 Stopping = _isStopping,
@@ -97,8 +97,9 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     }
 
     /// <summary>
-    /// Refreshes a group's reports. If nothing has changed, returns <see langword="false"/> and keeps the existing
-    /// instances, because a link uses reference equality to skip what it has already sent.
+    /// Refreshes the status reports of a group's local peers. If nothing has changed, returns <see langword="false"/>
+    /// and keeps the existing instances, because the transport uses reference equality to skip reports that it has
+    /// already sent.
     /// </summary>
     private bool Renew(int number)
     {

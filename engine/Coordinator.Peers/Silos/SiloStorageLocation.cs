@@ -8,7 +8,10 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers;
 
 /// <summary>This silo's own database as a location for new peers.</summary>
-/// <remarks>Invariant: in a cluster, it stores only one permanent peer per group.</remarks>
+/// <remarks>
+/// Invariant: in a cluster, the database stores only one peer per group, apart from a peer that is being replaced or
+/// has left.
+/// </remarks>
 internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocation
 {
     public int Group => group.Group;

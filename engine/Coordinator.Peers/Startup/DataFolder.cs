@@ -51,7 +51,7 @@ internal sealed class DataFolder : IDisposable
 
     /// <summary>
     /// Opens a data folder for an additional silo on the machine whose first silo uses <paramref name="first"/>. It
-    /// takes the first unused folder, so that a stopped or killed silo gets its previous folder again.
+    /// takes the first folder that is not locked, so that a restarted silo gets its previous folder again.
     /// </summary>
     /// <returns>The folder and the number of the silo on this machine, starting at 2.</returns>
     public static (DataFolder Folder, int Number) OpenBeside(string first)

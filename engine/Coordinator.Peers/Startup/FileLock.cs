@@ -19,8 +19,8 @@ internal static class FileLock
     {
         try
         {
-            // Open for writing, because NFS grants an exclusive lock only to writers, and .NET silently continues
-            // without the lock otherwise.
+            // Open the file for writing, because NFS grants an exclusive lock only to writers. If the file were opened
+            // read-only there, .NET would silently continue without the lock.
             return TryOpen(path, FileShare.None, FileAccess.ReadWrite);
         }
         catch (UnauthorizedAccessException)

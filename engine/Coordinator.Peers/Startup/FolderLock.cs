@@ -23,12 +23,13 @@ internal sealed class FolderLock : IDisposable
     public static bool WasTaken(string folder) => File.Exists(Path.Combine(folder, LockName));
 
     /// <summary>
-    /// Returns a string that identifies the folder for its lifetime. A copy of the folder has a different mark.
+    /// Returns a string that identifies the folder for its lifetime. A copy of the folder has a different identifier.
     /// </summary>
     public static string MarkOf(string folder) => FileBirth.MarkOf(Path.Combine(folder, LockName));
 
     /// <summary>
-    /// Returns whether the folder has the given mark and is currently locked by a process on this machine.
+    /// Returns whether the folder has the given identifier from <see cref="MarkOf"/> and is currently locked by a
+    /// process on this machine.
     /// </summary>
     public static bool IsHeld(string folder, string mark)
     {

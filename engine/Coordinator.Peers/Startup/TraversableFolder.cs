@@ -21,8 +21,8 @@ internal static class TraversableFolder
             return;
         }
 
-        // Set the mode at creation, because the process can exit at any time. Then set it again, because a strict umask
-        // removes bits.
+        // Set the permissions when the folder is created, in case the process exits right afterward. Then set them
+        // again, because a strict umask may have removed some of them.
         const UnixFileMode traversable = own | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
         Directory.CreateDirectory(path, traversable);
         File.SetUnixFileMode(path, traversable);

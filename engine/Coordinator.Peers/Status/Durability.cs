@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 public sealed record Durability(int FaultsTolerated, string Because)
 {
     /// <summary>
-    /// Computes the durability of a group. In a joint configuration, both halves need a majority, so the weaker half is
-    /// reported.
+    /// Computes how many PostgreSQL servers a group can lose. During a membership change, both the old and the new
+    /// voters need a majority, so the lower result is reported.
     /// </summary>
     /// <param name="serverOf">
     /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if it is unknown or the voter is

@@ -5,9 +5,9 @@ using Coordinator.Replica;
 
 namespace Coordinator.Peers;
 
-/// <summary>Describes a member that no silo reports.</summary>
+/// <summary>Describes a member for which no silo reports a status.</summary>
 /// <param name="State">"lost" if the member's storage is permanently gone, or "unknown" otherwise.</param>
-/// <param name="Detail">The reason why the member is not reported, and what to do about it.</param>
+/// <param name="Detail">The reason why there is no status, and what to do about it.</param>
 internal readonly record struct AbsentPeer(string State, string Detail)
 {
     public static AbsentPeer Unknown(string detail) => new("unknown", detail);
@@ -20,7 +20,7 @@ internal static class GroupDescriptions
 {
     /// <summary>Builds the description of a group.</summary>
     /// <param name="silos">The feature levels of the other silos, whether or not they have a peer.</param>
-    /// <param name="absent">Describes a member that no silo reports.</param>
+    /// <param name="absent">Describes a member for which no silo reports a status.</param>
     public static GroupDescription Of(GroupView view, IReadOnlyList<SiloLevel> silos, Func<MemberFact, AbsentPeer> absent)
     {
         (int voters, int caughtUp) = view.Voters();
@@ -94,7 +94,7 @@ internal static class GroupDescriptions
         {
             PeerId = member.PeerId,
             Role = member.Voter ? "voter" : "learner",
-            // The role already shows that the peer is a learner.
+            // Show a learner's state as "follower", because the Role field already says that it is a learner.
             State = state == "learner" ? "follower" : state,
             Silo = member.Silo,
             AppliedIndex = fact?.AppliedIndex ?? 0,

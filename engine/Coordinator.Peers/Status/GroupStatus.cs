@@ -14,7 +14,8 @@ public sealed record GroupStatus(
     public int FailuresTolerated { get; init; }
 
     /// <summary>
-    /// The number of voters. In a joint configuration, it refers to the half that tolerates fewer failures.
+    /// The number of voters. During a membership change, it counts either the old or the new voters, whichever set
+    /// tolerates fewer failures.
     /// </summary>
     public int Voters { get; init; }
 
@@ -25,8 +26,8 @@ public sealed record GroupStatus(
     public UpgradeStatus? Upgrade { get; init; }
 
     /// <summary>
-    /// The end of the grace period after a restore, during which the group grants nothing. It is <see langword="null"/>
-    /// if there is no grace period or no leader is reporting.
+    /// The time at which the grace period after a restore ends. The group grants no locks until then. It is
+    /// <see langword="null"/> if there is no grace period or no leader has reported its status.
     /// </summary>
     public DateTimeOffset? HeldBackUntil { get; init; }
 
@@ -53,7 +54,9 @@ public sealed record GroupStatus(
 /// "leader", "follower", "candidate", "learner", "comparing", "suspended", "quarantined", "stopped", "lost" or
 /// "unknown".
 /// </param>
-/// <param name="Detail">The reason for the state, if the state is one of the last six.</param>
+/// <param name="Detail">
+/// The reason for the state, if the peer is not running as a leader, follower, candidate or learner.
+/// </param>
 public sealed record PeerStatus(
     long PeerId, string State, long Epoch, long Term, long LastIndex, long CommitIndex, long AppliedIndex,
     long SnapshotIndex, string? Detail)
@@ -74,8 +77,8 @@ public sealed record PeerStatus(
 }
 
 /// <summary>The upgrade state of a group.</summary>
-/// <param name="Level">The current feature level (rule 25).</param>
-/// <param name="Possible">The highest level that an operator can confirm now.</param>
+/// <param name="Level">The current feature level (safety rule 25).</param>
+/// <param name="Possible">The highest feature level to which an operator can upgrade the group now.</param>
 /// <param name="CanGoBack">Whether the previous version can still serve the group.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record UpgradeStatus(int Level, int Possible, bool CanGoBack);

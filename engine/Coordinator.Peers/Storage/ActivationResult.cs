@@ -3,7 +3,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>The result of an activation or reactivation (rules 2 and 4).</summary>
+/// <summary>
+/// The result of an attempt to take ownership of a peer's storage, either initially or again after a failed write
+/// (safety rules 2 and 4).
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract record ActivationResult
 {
@@ -12,12 +15,12 @@ public abstract record ActivationResult
     }
 
     /// <summary>
-    /// The activation's epoch is committed, and the state was loaded afterward in one consistent read.
+    /// The activation succeeded. Its epoch was committed, and the peer's state was then loaded in one consistent read.
     /// </summary>
     public sealed record Activated(LoadedPeer Peer) : ActivationResult;
 
     /// <summary>
-    /// The peer's row does not exist. The peer is lost and must be replaced by one with a new ID (rule 1).
+    /// The peer's row does not exist. The peer is lost and must be replaced by one with a new ID (safety rule 1).
     /// </summary>
     public sealed record Missing : ActivationResult;
 

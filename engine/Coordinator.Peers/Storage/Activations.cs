@@ -6,8 +6,11 @@ using NpgsqlTypes;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Activates and reactivates peers (rules 2 and 4).</summary>
-/// <remarks>Invariant: the state is loaded only after the activation's epoch has committed.</remarks>
+/// <summary>
+/// Takes ownership of a peer's storage by incrementing the epoch in its row, either initially or again after a failed
+/// write (safety rules 2 and 4).
+/// </summary>
+/// <remarks>Invariant: the state is loaded only after the new epoch has committed.</remarks>
 internal sealed class Activations(DatabaseConnections connections, ConfirmedSteps schema, ILogger log)
 {
     private const int ReactivationTriesMax = 3;
@@ -18,7 +21,9 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
     private readonly Lock _gate = new();
     private readonly Dictionary<PeerKey, InDoubt> _inDoubt = [];
 
-    /// <summary>The time since which each peer's rows have been unreadable although the server responds.</summary>
+    /// <summary>
+    /// For each peer, the timestamp since which its rows have been unreadable although PostgreSQL is responding.
+    /// </summary>
     private readonly Dictionary<PeerKey, long> _unreadableSince = [];
 
     /// <summary>The epoch and activation ID with which this instance last loaded each peer.</summary>
@@ -156,10 +161,11 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         return Takeover.Refused(new ActivationResult.Superseded(epoch));
     }
 
-    // The row lock orders this update after a running write in doubt, and a write that has not started yet finds a
-    // different epoch (rule 4). An earlier attempt whose response was lost is recognized by its activation ID, which
-    // proves that no other activation has taken over. The epoch alone is not enough, because after a database rollback
-    // another activation can have the same epoch.
+    // The row lock makes this update wait for an earlier write that is still running. An earlier write that has not
+    // started yet fails, because it finds a different epoch (safety rule 4). If an earlier reactivation attempt
+    // succeeded but its response was lost, the row contains that attempt's activation ID, which proves that no other
+    // activation has taken over. The epoch alone cannot prove this, because another activation can have the same epoch
+    // after a database rollback.
     private static async Task<Takeover?> TryTakeBackAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
@@ -183,7 +189,8 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
         Takeover? taken = await reader.ReadAsync() ? new Takeover(reader.GetInt64(0), activation, reader.GetInt64(1)) : null;
 
-        // The row arrives before the commit, and a commit failure arrives after the row, so read to the end.
+        // Read to the end of the results. PostgreSQL returns the row before it commits, so a commit failure is reported
+        // only after the row.
         await reader.NextResultAsync();
         return taken;
     }
@@ -227,7 +234,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         }
     }
 
-    /// <summary>The result of raising a peer's epoch.</summary>
+    /// <summary>The result of incrementing the epoch in a peer's row.</summary>
     /// <param name="Activation">The activation ID that is now stored in the row.</param>
     private sealed record Takeover(long Epoch, Guid Activation, long SnapshotBytes, ActivationResult? Refusal = null)
     {
@@ -241,6 +248,9 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
     /// </param>
     private sealed record Attempt(Guid Activation, Guid[] Earlier, Guid? From);
 
-    /// <summary>The reactivation attempts from one epoch that were sent without receiving a response.</summary>
+    /// <summary>
+    /// The IDs of the reactivation attempts that started from one epoch and received no response. Any of them may have
+    /// committed.
+    /// </summary>
     private sealed record InDoubt(long Epoch, List<Guid> Tries);
 }

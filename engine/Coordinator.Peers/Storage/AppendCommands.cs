@@ -5,9 +5,10 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// The fast path for the most common write, with one small statement per peer. It stores the hard state, appends
-/// entries to the log and, under load, records the sightings of other peers' storage. It costs the server a third as
-/// much as the general <see cref="WriteStatement"/> and uses the same fence (rule 3).
+/// The fast path for the most common write, which uses one small statement per peer. The statement stores the Raft hard
+/// state and appends entries to the log. Under load, it also records how far the storage of the other peers has
+/// progressed. It costs PostgreSQL a third as much as the general <see cref="WriteStatement"/> and performs the same
+/// ownership check (safety rule 3).
 /// </summary>
 /// <remarks>
 /// Invariant: a peer's row and log change atomically, and only if the row matches the expected values.
@@ -18,12 +19,13 @@ namespace Coordinator.Peers.Storage;
 internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatches) : IAsyncDisposable
 {
     /// <summary>
-    /// The maximum number of peers for the fast path. With more peers, the single general statement is just as cheap.
+    /// The maximum number of peers whose writes are sent together on the fast path. With more peers, a single
+    /// <see cref="WriteStatement"/> is just as cheap.
     /// </summary>
     public const int PeersMax = 3;
 
-    // Rows that another transaction has locked are skipped and never waited for. No entry is stored beyond the last
-    // index, and the appended entries are above the commit index.
+    // The statement skips a row that another transaction has locked instead of waiting for it. It only appends, so it
+    // deletes nothing: the log has no entries beyond last_index, and the new entries are above the stored commit index.
     private const string Fence =
         """
         /* write */ WITH locked AS MATERIALIZED (
@@ -88,7 +90,7 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         for (int i = 0; i < writes.Count; i++)
             Bind(batch.BatchCommands[i].Parameters, writes[i], lastIndexes[i]);
         string[] answers = new string[writes.Count];
-        // The commit is confirmed only when the reader reaches its end. See WriteStatement.
+        // The commit is confirmed only after the data reader has consumed all results. See WriteStatement.
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; i < answers.Length; i++, await reader.NextResultAsync())
             answers[i] = await reader.ReadAsync() ? reader.GetString(0) : "";

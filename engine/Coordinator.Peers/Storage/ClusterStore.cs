@@ -5,8 +5,10 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Writes and reads the rows that the bootstrap creates.</summary>
-/// <remarks>Invariant: the cluster row is inserted once, together with the database's first peer (rule 1).</remarks>
+/// <summary>Writes and reads the cluster and peer rows that are created when a cluster is bootstrapped.</summary>
+/// <remarks>
+/// Invariant: the cluster row is inserted once, together with the database's first peer (safety rule 1).
+/// </remarks>
 internal static class ClusterStore
 {
     private const string PeersQuery = "SELECT group_id, peer_id, storage_id, identity_checksum FROM coordinator.peer";

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (rule 25).
+/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (safety rule 25).
 /// </summary>
 /// <remarks>
 /// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
@@ -14,8 +14,8 @@ namespace Coordinator.Peers.Storage;
 internal sealed class ConfirmedSteps(DatabaseConnections connections, int version, ILogger log)
 {
     /// <summary>
-    /// The minimum time between attempts. Each attempt reads the level of every peer, which is too expensive to repeat
-    /// for thousands of activations while one peer blocks the migration.
+    /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. That is too
+    /// expensive to repeat for each of thousands of activations while one peer blocks the migration.
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
 

@@ -4,7 +4,8 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Builds the effective connection string by applying the settings that rule 7 requires on top of the given one.
+/// Builds the effective connection string. It starts from the configured one and adds the settings that make every
+/// commit durable (safety rule 7).
 /// </summary>
 /// <remarks>
 /// Invariants: no role, database or caller setting overrides these settings. No statement is ever canceled at the
@@ -12,10 +13,10 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class ConnectionSettings
 {
-    // These session defaults are sent at startup, so they override ALTER ROLE and ALTER DATABASE, and a transaction
-    // pooler rejects them. The planner settings keep the prepared statements on the primary keys regardless of the
-    // statistics of new or emptied tables. Do not add default_transaction_read_only, because operators use it to freeze
-    // a database that is being replaced.
+    // These session defaults are sent when a connection starts, so they override ALTER ROLE and ALTER DATABASE. A
+    // transaction pooler rejects them. The planner settings make the prepared statements use the primary keys, even if
+    // the statistics of a new or emptied table suggest otherwise. Do not add default_transaction_read_only, because
+    // operators use it to freeze a database that is being replaced.
     private const string SessionDefaults =
         """
         -c synchronous_commit=on
@@ -99,8 +100,9 @@ internal static class ConnectionSettings
     }
 
     /// <summary>
-    /// Creates a data source. Type loading is disabled, because only built-in types are used and loading costs the
-    /// server as much as the connection itself. With several hosts, the data source connects to the writable one.
+    /// Creates a data source. If the connection string lists several hosts, the data source connects to the writable
+    /// one. Type loading is disabled, because only built-in types are used and loading them costs PostgreSQL as much as
+    /// opening the connection.
     /// </summary>
     /// <param name="application">
     /// The data source whose credentials to use, or <see langword="null"/> to use those in the connection string.

@@ -10,9 +10,10 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>Provides access to a connection's socket, so that it can be closed while a command is in flight.</summary>
 /// <remarks>
-/// Npgsql offers only a cancel request, which rule 7 forbids, because a canceled wait for a synchronous standby reports
-/// success. This class therefore reads a private field of the connector, and the package version is pinned. An
-/// incompatible version fails on the first connection instead of during the first outage.
+/// The only public way to abort a command in Npgsql is a cancel request. That is unsafe, because PostgreSQL reports
+/// success when a wait for a synchronous standby is canceled (safety rule 7). This class therefore reads a private
+/// field of Npgsql's connector, and the package version is pinned. An incompatible version fails on the first
+/// connection instead of during the first outage.
 /// </remarks>
 internal static class ConnectionSocket
 {

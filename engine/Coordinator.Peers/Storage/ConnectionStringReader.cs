@@ -73,13 +73,14 @@ public static class ConnectionStringReader
         }
         catch (Exception e) when (e is ArgumentException or FormatException or InvalidCastException or OverflowException)
         {
-            // Omit the inner exception too, because its message contains the value.
+            // Do not include the value or the inner exception, whose message contains the value. The value could be a
+            // password.
             throw Refused($"the value of {key} is not valid.");
         }
     }
 
-    // These values appear in logs and messages, so reject any that may contain a password because of a missing
-    // separator.
+    // The host, database and user name appear in logs and messages. Reject any of them that looks as if a missing
+    // separator has merged a password into it.
     private static void CheckWhatIsShown(NpgsqlConnectionStringBuilder settings)
     {
         foreach ((string name, string? value) in new[]
@@ -92,8 +93,8 @@ public static class ConnectionStringReader
                 throw Refused($"the {name} value appears to contain other settings. Separate settings with a semicolon. {QuoteHint}");
             }
 
-            // Detect me:secret and me:secret@db, which come from a URI without its scheme. Allow me@db as a user name,
-            // which some platforms use, and host:port as a host.
+            // Reject values such as "me:secret" and "me:secret@db", which come from a URI without its scheme. Allow
+            // "host:port" as a host, and allow "me@db" as a user name because some platforms use that form.
             bool hasColon = value?.Contains(':', StringComparison.Ordinal) == true;
             bool hasAt = value?.Contains('@', StringComparison.Ordinal) == true;
             if (name == "Host" ? hasAt && !isFolder : hasColon && (hasAt || (name == "Username" && settings.Password is null)))

@@ -5,7 +5,7 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>
 /// Distinguishes disk corruption from an unavailable PostgreSQL server. With corruption, the server responds but cannot
-/// read its data. This affects only the peers whose rows were requested (rule 9).
+/// read some of its data. Only the peers whose rows are unreadable are treated as corrupt (safety rule 9).
 /// </summary>
 internal static class DamagedStorage
 {

@@ -9,9 +9,9 @@ namespace Coordinator.Peers.Storage;
 /// in its connection string.
 /// </summary>
 /// <remarks>
-/// The application's own connections cannot be used, because the application controls their settings (rule 7) and their
-/// number. Npgsql does not expose the credentials, so this class accesses private members, as
-/// <see cref="ConnectionSocket"/> does.
+/// The application's own connections cannot be used, because Coordinator must control the number of its connections and
+/// their durability settings (safety rule 7). Npgsql does not expose the credentials, so this class accesses private
+/// members, as <see cref="ConnectionSocket"/> does.
 /// </remarks>
 internal static class DataSourceLogin
 {

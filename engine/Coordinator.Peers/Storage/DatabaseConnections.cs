@@ -6,7 +6,7 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>The connection pool of one database.</summary>
 /// <remarks>
-/// Invariants: the settings of every connection were verified when it was opened (rule 7). No connection is handed out
+/// Invariants: the settings of every connection were verified when it was opened (safety rule 7). No connection is handed out
 /// while the last health check rejects the server.
 /// </remarks>
 internal sealed class DatabaseConnections : IAsyncDisposable
@@ -14,7 +14,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     private const int VerifyTimeoutSeconds = 5;
 
     /// <summary>
-    /// The minimum assumed throughput of a slow disk, for reads and for writes including the server's write-ahead log.
+    /// The lowest disk throughput that command timeouts allow for. It applies to reads and to writes, including
+    /// PostgreSQL's write-ahead log.
     /// </summary>
     private const int BytesPerSecondMin = 2 * 1024 * 1024;
 
@@ -61,8 +62,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     public int Generation => Volatile.Read(ref _generation);
 
     /// <summary>
-    /// Retires all connections because the database has become read-only. New connections reach the database that
-    /// replaces it, through another host of the connection string or a changed DNS record.
+    /// Discards all connections because the database has become read-only. New connections then reach the new writable
+    /// database, either through another host in the connection string or through a changed DNS record.
     /// </summary>
     public void Discard()
     {
@@ -118,7 +119,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     /// <summary>
-    /// Runs <paramref name="command"/> on a shared connection under a watchdog. Cancellation closes the socket, which
+    /// Runs <paramref name="command"/> on a pooled connection. A timeout or cancellation closes the socket, which
     /// leaves the outcome of the command unknown.
     /// </summary>
     /// <param name="bytes">The amount of data that the command reads or writes, which extends its timeout.</param>
@@ -177,8 +178,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             throw Refused(refusals);
         }
 
-        // Timeouts that are set on the role or database would close the sessions of a quiesced group. Not every
-        // PostgreSQL version has both settings.
+        // Disable the session and transaction timeouts. If they are set on the role or database, they would close the
+        // connections of an idle group. Not every PostgreSQL version has both settings.
         await using var timeouts = new NpgsqlCommand(
             """
             SELECT count(set_config(name, '0', false)) FROM (VALUES ('idle_session_timeout'), ('transaction_timeout')) AS known (name)
@@ -188,7 +189,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         timeouts.CommandTimeout = VerifyTimeoutSeconds;
         await timeouts.ExecuteNonQueryAsync();
 
-        // Some server platforms cannot detect a disconnected client during a statement. The setting stays off on those.
+        // On some operating systems, PostgreSQL cannot detect a disconnected client during a statement and rejects this
+        // setting. That error is ignored.
         await using var command = new NpgsqlCommand("SET client_connection_check_interval = '2s'", connection);
         command.CommandTimeout = VerifyTimeoutSeconds;
         try

@@ -2,7 +2,7 @@ using System.ComponentModel;
 
 namespace Coordinator.Grains.Storage;
 
-/// <summary>The result of the last health check of a database (rule 7).</summary>
+/// <summary>The result of the last health check of a database (safety rule 7).</summary>
 /// <param name="CheckedAt">The end time of the last check that received a response.</param>
 /// <param name="Available">Whether the last check received a response.</param>
 /// <param name="Refusals">
@@ -22,7 +22,8 @@ public sealed record DatabaseHealth(
     bool SnapshotAlarm)
 {
     /// <summary>
-    /// Whether other roles have sessions whose age this role cannot see, because it lacks <c>pg_read_all_stats</c>.
+    /// Whether the check could not see the MVCC snapshots of other roles' sessions, because this role lacks
+    /// <c>pg_read_all_stats</c>.
     /// </summary>
     public bool SnapshotsHidden { get; init; }
 

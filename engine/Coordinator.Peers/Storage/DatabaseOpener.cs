@@ -5,8 +5,8 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Opens the first connection to a database and migrates its schema. It waits for a server that is starting, but does
-/// not retry after a rejection.
+/// Opens the first connection to a database and migrates its schema. It waits for a PostgreSQL server that is still
+/// starting, but does not retry permanent errors such as a failed login.
 /// </summary>
 internal static class DatabaseOpener
 {
@@ -37,8 +37,8 @@ internal static class DatabaseOpener
     }
 
     /// <summary>
-    /// Retries until the server is available or <paramref name="patience"/> has elapsed. A rejection is thrown
-    /// immediately.
+    /// Retries <paramref name="open"/> until PostgreSQL is available or <paramref name="patience"/> has elapsed. A
+    /// permanent error, such as a failed login, is thrown immediately.
     /// </summary>
     public static async Task WaitAsync(
         Func<Task> open, TimeSpan patience, TimeSpan pause, TimeProvider time, ILogger log, CancellationToken cancellationToken)

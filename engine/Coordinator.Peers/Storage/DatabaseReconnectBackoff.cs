@@ -26,7 +26,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delay
     {
         lock (_gate)
         {
-            // Concurrent failures count as one.
+            // Increase the delay only once for failures that occur within the same backoff period.
             if (time.GetElapsedTime(_since) < _delay)
             {
                 return;

@@ -26,7 +26,7 @@ public sealed class SchemaTooNewException(int stored, int known)
         $"The database schema has version {stored}, but this build supports only versions up to {known}. Run a newer version of Coordinator, or use another database.");
 
 /// <summary>
-/// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (rule 1).
+/// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (safety rule 1).
 /// The database is unchanged.
 /// </summary>
 public sealed class AlreadyBootstrappedException(string found)

@@ -4,8 +4,8 @@ using Coordinator.Grains.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Writes small files atomically. After a power failure, a file has either its old or its new content. Without the
-/// flushes, the file could be left empty.
+/// Writes small files atomically and flushes them to disk. After a power failure, a file has either its old or its new
+/// content. Without flushing, the file could be left empty.
 /// </summary>
 internal static class DurableFile
 {

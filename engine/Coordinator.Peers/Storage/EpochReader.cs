@@ -6,7 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Reads the epochs of all peers with one query for all waiting callers (rule 6).</summary>
+/// <summary>Reads the epochs of all peers with one query for all waiting callers (safety rule 6).</summary>
 /// <remarks>
 /// Invariant: each result comes from a SELECT that started after the request. A caller that arrives during a query
 /// waits for the next one.

@@ -4,15 +4,15 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Checks the health of a database at startup and then periodically (rule 7).</summary>
+/// <summary>Checks the health of a database at startup and then periodically (safety rule 7).</summary>
 /// <remarks>
 /// Invariant: after a check rejects the server, no connection is handed out until a later check accepts it.
 /// </remarks>
 internal sealed class HealthMonitor : IAsyncDisposable
 {
     /// <summary>
-    /// The check interval while the server is rejected or unavailable. Such a server can recover quickly, for example
-    /// when a standby is promoted.
+    /// The health check interval while PostgreSQL is unavailable or does not meet the requirements. It is short because
+    /// the server can recover quickly, for example when a standby is promoted.
     /// </summary>
     private static readonly TimeSpan FaultInterval = TimeSpan.FromSeconds(1);
 
@@ -162,7 +162,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private void Apply(DatabaseHealth found)
     {
         DatabaseHealth before = _health;
-        // Set this first, so that a caller that sees the new health also finds writes rejected or accepted accordingly.
+        // Update the connection pool before publishing the health. A caller that sees the new health then finds that
+        // writes are already rejected or accepted accordingly.
         _connections.Refusals = found.Refusals;
         _health = found;
         bool refusalsDiffer = !found.Refusals.SequenceEqual(before.Refusals);

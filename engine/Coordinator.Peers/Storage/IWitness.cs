@@ -4,7 +4,7 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// A durability marker, which records the progress of one peer's storage outside its database (rule 4). It is a file on
+/// A durability marker, which records the progress of one peer's storage outside its database (safety rule 4). It is a file on
 /// the silo's machine or, if peers move between silos, a row that all silos can reach.
 /// </summary>
 /// <remarks>Invariant: when a write completes, the marker is durable and has not moved backward.</remarks>
@@ -18,16 +18,16 @@ internal interface IWitness
     /// <param name="moment">The current identity and position of the peer's database.</param>
     Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken);
 
-    /// <summary>Updates the marker.</summary>
+    /// <summary>Updates the durability marker.</summary>
     /// <returns>
-    /// The mark that is now stored. This is the given mark, unless another activation has written a mark that it does
-    /// not cover.
+    /// The storage position that the marker now contains. This is the given position, unless another activation has
+    /// already recorded a later one.
     /// </returns>
     Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Deletes the marker of a permanently removed peer, or a marker that an operator overrides. This method is
-    /// idempotent.
+    /// Deletes the durability marker, either because its peer was permanently removed or because an operator chose to
+    /// trust the storage. This method is idempotent.
     /// </summary>
     Task DeleteAsync(CancellationToken cancellationToken);
 }

@@ -3,14 +3,15 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Records the last warning on a connection that makes a commit unconfirmed (rule 7), which means that PostgreSQL
-/// stopped waiting for a synchronous standby. Other warnings, such as those about transaction ID wraparound, are passed
-/// to the health check for logging. Notices of lower severity are not requested.
+/// Records the last warning on a connection that says that PostgreSQL stopped waiting for a synchronous standby. After
+/// such a warning, the commit counts as unconfirmed (safety rule 7). Other warnings, such as those about transaction ID
+/// wraparound, are passed to the health check for logging. Notices of lower severity are not requested.
 /// </summary>
 internal sealed class LastServerWarning
 {
     /// <summary>
-    /// The PostgreSQL source file that raises all warnings about this wait, in every language and version.
+    /// The PostgreSQL source file that raises all warnings about waiting for a synchronous standby. Unlike the message
+    /// text, the file name is the same in every language and version.
     /// </summary>
     private const string WaitForStandby = "syncrep.c";
 

@@ -8,9 +8,9 @@ internal sealed class LastStoredEntries
     private readonly Dictionary<PeerKey, Tail> _tails = [];
 
     /// <summary>
-    /// Returns the last log index after <paramref name="write"/> if it is a plain append that follows the previous
-    /// write seen here, or <see langword="null"/> otherwise. A plain append only sets the hard state and sightings and
-    /// appends entries.
+    /// Returns the last log index after <paramref name="write"/> if the write is a plain append and this instance saw
+    /// the preceding write. Otherwise, returns <see langword="null"/>. A plain append stores no snapshot and does not
+    /// replace or compact any entries.
     /// </summary>
     public long? AfterAppend(PeerWrite write)
     {

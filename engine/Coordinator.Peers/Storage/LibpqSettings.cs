@@ -66,7 +66,8 @@ internal static class LibpqSettings
             }
             else if (name == "ssl")
             {
-                settings.SslMode = value == "true" ? SslMode.Require : SslMode.Prefer; // The JDBC spelling.
+                // "ssl" is the JDBC name of this setting.
+                settings.SslMode = value == "true" ? SslMode.Require : SslMode.Prefer;
             }
             else if (!OfNoEffect.Contains(name))
             {
@@ -80,7 +81,8 @@ internal static class LibpqSettings
         return settings;
     }
 
-    // If a root certificate is specified, libpq verifies against it even if sslmode does not ask for verification.
+    // Match the behavior of libpq, which verifies the server against a specified root certificate even if sslmode does
+    // not request verification.
     private static void HeedRootCertificate(NpgsqlConnectionStringBuilder settings)
     {
         if (settings.RootCertificate == "system")

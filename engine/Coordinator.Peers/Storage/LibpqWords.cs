@@ -30,8 +30,8 @@ internal static class LibpqWords
                 return null;
             }
 
-            // A semicolon ends a setting in the Npgsql format. Here, an unquoted semicolon is allowed only in a
-            // password.
+            // An unquoted semicolon outside a password means that the text is in Npgsql's format, where semicolons
+            // separate the settings.
             if (!isQuoted && value.Contains(';', StringComparison.Ordinal) && name != "password")
             {
                 return null;
@@ -40,7 +40,7 @@ internal static class LibpqWords
             words.Add(new(name, value));
         }
 
-        // A single setting has the same meaning in both formats.
+        // A single setting has the same meaning in the libpq and Npgsql formats, so leave it to the Npgsql parser.
         return words.Count > 1 ? words : null;
     }
 

@@ -6,11 +6,12 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// A row of the <c>log_batch</c> table, which stores entries that were written together. It costs the server little
-/// more than a row with one entry.
+/// A row of the <c>log_batch</c> table, which stores several log entries that were written together. Such a row costs
+/// PostgreSQL little more than a row with one entry.
 /// </summary>
 /// <remarks>
-/// Invariant: the bytes never change. Compaction and tail replacement only narrow the range of valid indexes.
+/// Invariant: the bytes never change. Compacting the log or replacing its last entries only narrows the range of valid
+/// indexes.
 /// </remarks>
 /// <param name="Bytes">
 /// The index of the first entry, followed by the term, timestamp, checksum, length, type and data of each entry.
@@ -19,8 +20,8 @@ namespace Coordinator.Peers.Storage;
 internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[] Bytes)
 {
     /// <summary>
-    /// The maximum number of entries per row. It is part of the stored format, because compaction searches only this
-    /// far for the row that it truncates.
+    /// The maximum number of entries per row. This limit is part of the stored format, because log compaction searches
+    /// only this many indexes ahead for the row that it must truncate.
     /// </summary>
     public const int EntriesMax = 256;
 

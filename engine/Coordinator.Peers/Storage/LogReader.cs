@@ -5,7 +5,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Reads a peer's entries from both log tables and merges them into one log (rule 9).</summary>
+/// <summary>Reads a peer's entries from both log tables and merges them into one log (safety rule 9).</summary>
 /// <remarks>
 /// Invariant: if a method throws, its output list contains only the verified entries that precede the corruption.
 /// </remarks>
@@ -49,8 +49,8 @@ internal static class LogReader
         while (await reader.ReadAsync())
         {
             LogBatch batch = new(reader.GetInt64(0), reader.GetInt64(1), reader.GetFieldValue<byte[]>(2));
-            // Verify the range, because a batch can contain replaced entries outside it that still have valid
-            // checksums.
+            // Check the index range against the entry count. A batch can still contain replaced entries with valid
+            // checksums, so the checksums alone would not reveal a corrupt range.
             if (batch.LastIndex - batch.FirstIndex + 1 != reader.GetInt32(3))
                 throw new CorruptRowException($"table log_batch, peer {key}, index {batch.FirstIndex}: index range does not match the entry count");
             foreach ((Entry entry, int checksum) in batch.Unpack(key))

@@ -3,10 +3,13 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Determines which tables store log entries, which are <c>log</c> and, from schema version 7, <c>log_batch</c>.
-/// Another silo can add that table at any time. Code that needs all entries of a peer must therefore check after
-/// activating or locking the peer's row, when all earlier writers have finished.
+/// Determines which tables store log entries. The <c>log</c> table always exists, and <c>log_batch</c> exists from
+/// schema version 7.
 /// </summary>
+/// <remarks>
+/// Another silo can add <c>log_batch</c> at any time. Code that needs all entries of a peer must therefore check for
+/// the table after activating or locking the peer's row, when all earlier writers have finished.
+/// </remarks>
 internal static class LogTables
 {
     /// <summary>
@@ -17,7 +20,8 @@ internal static class LogTables
 
     public static async Task<bool> HasBatchesAsync(NpgsqlConnection connection)
     {
-        // Query the catalog table, because to_regclass can use a cache from before the lock was acquired.
+        // Query pg_class directly. The to_regclass function can return a cached result from before the peer's row was
+        // locked.
         await using var command = new NpgsqlCommand(
             "SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'log_batch' AND relnamespace = to_regnamespace('coordinator'))", connection);
         return await command.ExecuteScalarAsync() is true;

@@ -5,12 +5,14 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Migrates a database forward to this version's schema, up to the feature level that operators have confirmed.
+/// Migrates a database forward to the schema of this Coordinator version. A migration step that requires a higher
+/// feature level runs only after an operator has confirmed the upgrade.
 /// </summary>
 /// <remarks>Invariant: each step runs only once, even if several processes start concurrently.</remarks>
 internal static class Migrator
 {
-    // The value is arbitrary, but it must be the same in all versions.
+    // The key of the advisory lock that serializes migrations. The value is arbitrary, but it must be the same in all
+    // Coordinator versions.
     private const long AdvisoryLock = 0x436f_6f72_6469_6e61;
 
     /// <summary>Applies all pending steps that are allowed.</summary>
@@ -39,8 +41,8 @@ internal static class Migrator
         step.Level == FeatureLevels.First || await ReadLevelAsync(connection) >= step.Level;
 
     /// <summary>
-    /// Returns the lowest feature level among the current snapshots. Each peer takes a snapshot when its group's level
-    /// is raised.
+    /// Returns the lowest feature level among the current snapshots of the peers. The snapshots are up to date in this
+    /// respect, because each peer takes one when its group's feature level is raised.
     /// </summary>
     private static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
     {
@@ -61,7 +63,7 @@ internal static class Migrator
             lowest = Math.Min(lowest ?? level, level);
         }
 
-        // No level has been confirmed for a database without peers.
+        // A database without peers counts as being at the first feature level.
         return lowest ?? FeatureLevels.First;
     }
 
@@ -70,8 +72,8 @@ internal static class Migrator
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
         await ExecuteAsync(connection, $"SELECT pg_advisory_xact_lock({AdvisoryLock})");
 
-        // Read the version again under the lock. Another process may have applied this step, and the next step may not
-        // be confirmed yet.
+        // Read the schema version again under the lock. If another process has already applied this step, do not
+        // continue with the next step, because its feature level may not be confirmed yet.
         int version = await ReadVersionAsync(connection, steps.Count);
         if (version == from)
         {

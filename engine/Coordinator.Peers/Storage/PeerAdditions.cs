@@ -20,8 +20,8 @@ internal sealed record PeerAddition(PeerKey Key, Guid StorageId, Guid Nonce, boo
 internal static class PeerAdditions
 {
     /// <summary>
-    /// Stores an addition, overwriting any row with the same nonce. Such a row belongs to a failed attempt, because the
-    /// operator would otherwise have received its peer.
+    /// Stores the record of a peer addition, overwriting any row with the same nonce. Such a row must be from a failed
+    /// attempt, because a successful attempt would have returned its peer to the operator.
     /// </summary>
     public static async Task WriteAsync(NpgsqlConnection connection, PeerAddition addition)
     {

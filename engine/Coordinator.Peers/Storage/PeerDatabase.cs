@@ -34,7 +34,7 @@ public sealed class PeerDatabase : IAsyncDisposable
 
     public DatabaseHealth Health => _monitor.Health;
 
-    /// <summary>Connects to the database, rejects unsafe settings (rule 7) and migrates the schema.</summary>
+    /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">
     /// The settings are unsafe, a connection pooler is in use, the schema is too new, or the server rejected the
     /// connection.
@@ -66,7 +66,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(ClusterStore.ReadAsync, cancellationToken);
 
     /// <summary>
-    /// Writes the cluster and its peers in one transaction (rule 1). After any exception that is not listed here, the
+    /// Writes the cluster and its peers in one transaction (safety rule 1). After any exception that is not listed here, the
     /// transaction may have committed, so read the cluster again.
     /// </summary>
     /// <param name="restored">
@@ -130,8 +130,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(connection => ClusterStore.IsUntouchedAsync(connection, first), cancellationToken);
 
     /// <summary>
-    /// Like <see cref="BootstrapAsync"/>, writes a silo's peers, one per group, and stores the silo's bootstrap record
-    /// in the same transaction.
+    /// Writes a silo's initial peers, one per group, as <see cref="BootstrapAsync"/> does. The silo's bootstrap record
+    /// is stored in the same transaction.
     /// </summary>
     internal async Task BootstrapSiloAsync(
         Guid clusterId, IReadOnlyList<NewPeer> peers, StoredSilo silo, CancellationToken cancellationToken)
@@ -148,7 +148,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Writes the rows of a new, empty peer (rule 1). After any exception that is not listed here, the write may have
+    /// Writes the rows of a new, empty peer (safety rule 1). After any exception that is not listed here, the write may have
     /// committed, so retry with the same <paramref name="storageId"/>.
     /// </summary>
     /// <param name="storageId">The random storage ID, as listed in the replicated membership.</param>
@@ -193,7 +193,7 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group: null), cancellationToken);
 
     /// <summary>
-    /// Deletes all data of a peer that has left its group. Its ID is never reused (rule 1). This method is idempotent,
+    /// Deletes all data of a peer that has left its group. Its ID is never reused (safety rule 1). This method is idempotent,
     /// so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read once the
     /// peer's row is gone.
     /// </summary>
@@ -225,8 +225,8 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Replaces a peer's stored data with a renewed peer. After a database failure the write may have committed, so
-    /// load the peer again.
+    /// Replaces a peer's stored data with the new state that was created to recover from data loss. After a database
+    /// failure the write may have committed, so load the peer again.
     /// </summary>
     /// <inheritdoc cref="RenewedRows.ReplaceAsync"/>
     internal Task<bool> RenewPeerAsync(LoadedPeer before, NewPeer renewed, CancellationToken cancellationToken) => _connections.UseAsync(
@@ -242,24 +242,26 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<bool> IsUnusedRestoreAsync(PeerKey key, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => RowOrigin.IsUnusedRestoreAsync(connection, key), cancellationToken);
 
-    /// <summary>Takes over the peer from any previous activation (rule 2).</summary>
+    /// <summary>Takes over the peer from any previous activation (safety rule 2).</summary>
     public Task<ActivationResult> ActivateAsync(PeerKey key, string owner, CancellationToken cancellationToken) =>
         _activations.ActivateAsync(key, owner, cancellationToken);
 
     /// <summary>
-    /// Settles a write in doubt, and continues with a new epoch unless another activation has taken over (rule 4). If
-    /// the result is <c>Unavailable</c>, retry with the same arguments.
+    /// Activates the peer again with a new epoch after a write had an unknown outcome, unless another activation has
+    /// taken over (safety rule 4). The loaded state shows whether that write committed. If the result is
+    /// <c>Unavailable</c>, retry with the same arguments.
     /// </summary>
     /// <param name="epoch">The current epoch of this activation.</param>
     /// <param name="acknowledgedWriteSeq">
-    /// The sequence number of the last committed write, or the loaded one if there was no write.
+    /// The sequence number of the last committed write, or the number that was loaded if this activation has not
+    /// written yet.
     /// </param>
     public Task<ActivationResult> ReactivateAsync(
         PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, CancellationToken cancellationToken) =>
         _activations.ReactivateAsync(key, epoch, acknowledgedWriteSeq, owner, cancellationToken);
 
     /// <summary>
-    /// Stores a write, batched with the writes of other peers into one statement (rule 3). The write is never canceled,
+    /// Stores a write, batched with the writes of other peers into one statement (safety rule 3). The write is never canceled,
     /// and database failures are returned as outcomes.
     /// </summary>
     /// <exception cref="InvalidOperationException">The peer already has a write in flight.</exception>
@@ -267,8 +269,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     public Task<WriteOutcome> WriteAsync(PeerWrite write) => _writer.WriteAsync(write);
 
     /// <summary>
-    /// Writes one snapshot chunk. The write is unfenced and idempotent (rule 8). Returns <see langword="false"/> if the
-    /// chunk may not be durable, in which case the caller should retry.
+    /// Writes one snapshot chunk. The write is idempotent and does not check that this activation still owns the peer
+    /// (safety rule 8). Returns <see langword="false"/> if the chunk may not be durable, in which case the caller
+    /// should retry.
     /// </summary>
     /// <param name="chunk">The zero-based chunk number.</param>
     /// <param name="data">The chunk's data, at most <see cref="SnapshotPointer.ChunkBytes"/> bytes.</param>
@@ -292,7 +295,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Deletes snapshot chunks that can no longer be used, including those of removed peers. It keeps
+    /// Deletes snapshot chunks that can no longer be used, including those of removed peers. Three snapshots are kept:
     /// <paramref name="keep"/>, the snapshot that the peer's row references, and any snapshot that the current
     /// activation is still writing. A database failure is logged, and the next call deletes the remainder.
     /// </summary>
@@ -316,7 +319,7 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (rule 6).
+    /// Reads all epochs with a SELECT that starts after this call and is shared by all waiting callers (safety rule 6).
     /// Returns <see langword="null"/> if the database is unavailable.
     /// </summary>
     public Task<EpochReading?> ReadEpochsAsync() => _epochs.ReadAsync();

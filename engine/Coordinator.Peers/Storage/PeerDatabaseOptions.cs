@@ -14,7 +14,7 @@ public sealed record PeerDatabaseOptions
 
     /// <summary>
     /// The connection string, in any format that <see cref="ConnectionStringReader"/> supports. It must point directly
-    /// to one server, because connection poolers are rejected (rule 7). Its timeout, pooling and prepared statement
+    /// to one server, because connection poolers are rejected (safety rule 7). Its timeout, pooling and prepared statement
     /// settings are overridden.
     /// </summary>
     public required string ConnectionString { get; init; }
@@ -32,13 +32,13 @@ public sealed record PeerDatabaseOptions
 
     /// <summary>
     /// The timeout for a write or an epoch read. When it elapses, the socket is closed and a write's outcome is unknown
-    /// (rule 7).
+    /// (safety rule 7).
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The timeout for an activation including its load, a snapshot chunk, or a health check. When it elapses, the
-    /// socket is closed.
+    /// The timeout for activating and loading a peer, for writing a snapshot chunk, and for a health check. When it
+    /// elapses, the socket is closed.
     /// </summary>
     public TimeSpan CommandTimeout { get; init; } = TimeSpan.FromSeconds(30);
 

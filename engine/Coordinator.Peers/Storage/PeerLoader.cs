@@ -7,9 +7,9 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Loads all stored data of a peer in one consistent read after its activation has committed (rule 2).
+/// Loads all stored data of a peer in one consistent read after its activation has committed (safety rule 2).
 /// </summary>
-/// <remarks>Invariant: every returned row was verified, and no row is skipped (rule 9).</remarks>
+/// <remarks>Invariant: every returned row was verified, and no row is skipped (safety rule 9).</remarks>
 internal static class PeerLoader
 {
     public static async Task<ActivationResult> LoadAsync(NpgsqlConnection connection, PeerKey key, long epoch)

@@ -7,11 +7,11 @@ namespace Coordinator.Peers.Storage;
 /// <summary>Inserts and deletes the rows of a peer.</summary>
 /// <remarks>
 /// Invariant: a peer row is inserted only by the bootstrap or when a new peer is added, in one transaction with its
-/// first snapshot (rule 1).
+/// first snapshot (safety rule 1).
 /// </remarks>
 internal static class PeerRows
 {
-    // The first activation raises the epoch to 1.
+    // The epoch of a newly inserted peer. The peer's first activation increments it to 1.
     private const long FirstEpoch = 0;
     private const long FirstSnapshotId = 1;
 
@@ -67,13 +67,13 @@ internal static class PeerRows
     }
 
     /// <summary>
-    /// Deletes all rows of a peer. The peer row is deleted first, so that its lock waits for a write in progress and
-    /// any later write finds no row. The log and snapshots are deleted only if no peer row remains, because they may
-    /// belong to a different peer with the same ID.
+    /// Deletes all rows of a peer. The row in the <c>peer</c> table is deleted first. That deletion waits for any write
+    /// in progress, and makes any later write fail. The log and snapshots are deleted only if no row with this peer ID
+    /// remains, because they could otherwise belong to a different peer with the same ID.
     /// </summary>
     /// <returns>
-    /// <see langword="true"/> if the ID has no row now, or <see langword="false"/> if its row has a different storage
-    /// ID.
+    /// <see langword="true"/> if the peer ID has no row now, or <see langword="false"/> if its row has a different
+    /// storage ID.
     /// </returns>
     public static async Task<bool> RemoveAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {

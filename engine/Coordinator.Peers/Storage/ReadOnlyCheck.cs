@@ -4,18 +4,19 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Periodically checks on a long-lived connection whether its database was made read-only (rule 7). This type is not
-/// thread-safe.
+/// Periodically checks whether the database of a long-lived connection was made read-only (safety rule 7). This type is
+/// not thread-safe.
 /// </summary>
 /// <remarks>
-/// <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The <see cref="HealthMonitor"/> cannot
-/// check on their behalf, because its own connection may already lead to the replacement database.
+/// An explicit check is needed because <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The
+/// <see cref="HealthMonitor"/> cannot do it, because its own connection may already lead to the database that replaces
+/// the read-only one.
 /// </remarks>
 internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 {
     /// <summary>
-    /// The number of checks per health check interval. By default, this is one check every 5 s, which is much shorter
-    /// than the grace period of the replacement database.
+    /// The number of read-only checks per health check interval. By default, this is one check every 5 s. That is much
+    /// shorter than the grace period for which the cluster grants no locks after it has moved to another database.
     /// </summary>
     private const int RunsPerHealthCheck = 12;
 

@@ -6,9 +6,8 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>Replaces the rows of a peer whose database was rolled back.</summary>
 /// <remarks>
-/// Invariants: the replacement is one transaction, and succeeds only if the rows are still as the calling activation
-/// loaded them. The new epoch exceeds every possible earlier epoch, which fences off all reads and writes of earlier
-/// activations.
+/// Invariants: the replacement is one transaction, and succeeds only if the rows are unchanged since the caller loaded
+/// them. The new epoch exceeds every possible earlier epoch, so all reads and writes of earlier activations fail.
 /// </remarks>
 internal static class RenewedRows
 {
@@ -16,7 +15,9 @@ internal static class RenewedRows
 
     /// <summary>Replaces the peer's rows.</summary>
     /// <param name="before">The peer as the current activation loaded it.</param>
-    /// <param name="renewed">The new peer. Its index exceeds all earlier indexes and is also used as the epoch.</param>
+    /// <param name="renewed">
+    /// The peer's new state. Its snapshot index exceeds all earlier indexes and is also used as the new epoch.
+    /// </param>
     /// <returns>
     /// <see langword="false"/> if another activation has taken over, in which case nothing was changed.
     /// </returns>

@@ -9,7 +9,10 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>Invariant: the row is written only in the transaction that creates the cluster.</remarks>
 internal static class RestoredStore
 {
-    /// <summary>Returns the record, or <see langword="null"/> if the database contains no restored cluster.</summary>
+    /// <summary>
+    /// Returns the description of the snapshot files from which the cluster was restored, or <see langword="null"/> if
+    /// the database contains no restored cluster.
+    /// </summary>
     public static async Task<byte[]?> ReadAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand("SELECT what, checksum FROM coordinator.restored", connection);
@@ -23,7 +26,7 @@ internal static class RestoredStore
         return reader.GetInt32(1) == Checksum(what) ? what : throw new CorruptRowException("table restored: checksum mismatch");
     }
 
-    /// <summary>Inserts the record as part of the bootstrap transaction.</summary>
+    /// <summary>Inserts the description of the restored snapshot files as part of the bootstrap transaction.</summary>
     public static async Task InsertAsync(NpgsqlConnection connection, byte[] what)
     {
         await using var command = new NpgsqlCommand("INSERT INTO coordinator.restored (what, checksum) VALUES ($1, $2)", connection);

@@ -36,8 +36,8 @@ internal static class RowChecksums
         Of(RowKind.Sightings, key).Add(sightings).Value;
 
     /// <summary>
-    /// Computes the checksum of an addition. <c>Replaces</c> is included only if it is set, so that rows from before
-    /// that column existed stay valid.
+    /// Computes the checksum of a row of the <c>peer_addition</c> table. <c>Replaces</c> is included only if it is set,
+    /// so that rows that were written before that column existed stay valid.
     /// </summary>
     public static int Addition(PeerAddition addition)
     {

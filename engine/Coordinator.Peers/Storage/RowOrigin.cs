@@ -4,8 +4,9 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Distinguishes the rows that Coordinator wrote from a logical copy of them. The origin consists of the database's OID
-/// and the <c>xmin</c> of the <c>cluster</c> row, which no version ever updates.
+/// Distinguishes the rows that Coordinator wrote from a logical copy of them, such as a restored dump. For this it
+/// reads a value called the origin, which consists of the database's OID and the <c>xmin</c> of the <c>cluster</c> row.
+/// No Coordinator version ever updates that row.
 /// </summary>
 /// <remarks>
 /// A restore and logical replication insert the row again, which changes its <c>xmin</c>. A database created from a
@@ -19,7 +20,9 @@ internal static class RowOrigin
     /// </summary>
     private const long MaxRestoreTransactions = 100_000;
 
-    /// <summary>Reads the database's origin.</summary>
+    /// <summary>
+    /// Reads the database's OID and the <c>xmin</c> of its <c>cluster</c> row, combined into one value.
+    /// </summary>
     /// <returns>The value of <see cref="DatabaseMoment.Origin"/>, or 0 if the database has no cluster yet.</returns>
     public static async Task<long> ReadAsync(NpgsqlConnection connection)
     {
@@ -29,17 +32,21 @@ internal static class RowOrigin
         return await command.ExecuteScalarAsync() as long? ?? 0;
     }
 
-    /// <summary>Returns whether two origins have the same transaction ID, even if their databases differ.</summary>
+    /// <summary>
+    /// Returns whether two values from <see cref="ReadAsync"/> contain the same transaction ID, even if their database
+    /// OIDs differ.
+    /// </summary>
     public static bool HaveSameTransaction(long first, long second) => unchecked((uint)first == (uint)second);
 
     /// <summary>
-    /// Returns whether <c>pg_upgrade</c> has moved the rows. Only that tool makes rows older than their table, because
-    /// it recreates the catalog and keeps the data files. The result can be <see langword="false"/> for rows that are
-    /// more than 2 billion transactions old.
+    /// Returns whether the database was upgraded with <c>pg_upgrade</c>. That tool recreates the catalog and keeps the
+    /// data files, so it is the only way in which a row can be older than its table. The result can be
+    /// <see langword="false"/> for rows that are more than 2 billion transactions old.
     /// </summary>
     public static async Task<bool> WasUpgradedAsync(NpgsqlConnection connection)
     {
-        // Unlike the table's row in pg_class, the row of a system column is not updated by GRANT, ALTER or TRUNCATE.
+        // Determine the table's age from the catalog row of a system column. The table's row in pg_class is unsuitable,
+        // because GRANT, ALTER and TRUNCATE update it.
         await using NpgsqlCommand command = new(
             "SELECT age(c.xmin) > age(a.xmin) FROM coordinator.cluster c JOIN pg_attribute a ON a.attrelid = c.tableoid AND a.attname = 'ctid'",
             connection);
@@ -47,13 +54,13 @@ internal static class RowOrigin
     }
 
     /// <summary>
-    /// Returns whether the peer was restored from a dump and has not been activated since. This check covers dumps of
-    /// earlier versions, which contain no recorded origin.
+    /// Returns whether the peer was restored from a dump and has not been activated since. This check is needed for
+    /// data of earlier Coordinator versions, which did not record the value of <see cref="ReadAsync"/>.
     /// </summary>
     /// <remarks>
-    /// Every version applies each schema step in a separate transaction, whereas a restore loads a whole table in one.
-    /// A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates the peer's row
-    /// later.
+    /// Coordinator inserts each row of <c>schema_version</c> in a separate transaction, whereas a restore loads the
+    /// whole table in one. A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates
+    /// the peer's row later.
     /// </remarks>
     public static async Task<bool> IsUnusedRestoreAsync(NpgsqlConnection connection, PeerKey key)
     {

@@ -12,9 +12,9 @@ internal static class SchemaMigrations
 
     public static int Version => Steps.Count;
 
-    // Every batch updates the peer's row, so the low fill factor leaves room on the page for HOT updates, which do not
-    // touch an index. Payloads are stored uncompressed and out of line, because they are often already compressed or
-    // encrypted, and a large payload must not slow down scans.
+    // Every write updates the peer's row, so a low fill factor leaves room on the page for HOT (heap-only tuple)
+    // updates, which do not touch an index. Payloads are stored uncompressed, because they are often already compressed
+    // or encrypted. They are stored out of line, so that a large payload does not slow down scans.
     private const string Version1 =
         """
         CREATE TABLE coordinator.cluster (
@@ -118,8 +118,9 @@ internal static class SchemaMigrations
         COMMENT ON COLUMN coordinator.peer_addition.replaces IS 'The peer whose place it takes once it has caught up; 0: nobody''s.';
         """;
 
-    // The sightings use one column with an embedded checksum. Each batch writes the column as a whole, and a writer
-    // never has older information than the stored value.
+    // The sightings column records how far the storage of the other peers has progressed. A single column with an
+    // embedded checksum is enough, because each write replaces the whole value and never has older information than the
+    // stored value.
     private const string Version5 =
         """
         ALTER TABLE coordinator.peer ADD COLUMN sightings bytea NOT NULL DEFAULT '';
@@ -178,8 +179,8 @@ internal static class SchemaMigrations
 
 /// <summary>One schema migration step.</summary>
 /// <param name="Level">
-/// The feature level that all groups in the database must have before the step runs. Until an operator confirms that
-/// level, the previous version must still be able to open the database (rule 25). This also applies to a new database,
-/// whose peers may belong to a cluster that can still be rolled back.
+/// The feature level that all groups in the database must have before the step runs. Until an operator confirms the
+/// upgrade to that level, the previous Coordinator version must still be able to open the database (safety rule 25).
+/// This also applies to a new database, whose peers may belong to a cluster that can still be rolled back.
 /// </param>
 internal sealed record SchemaStep(string Sql, int Level = FeatureLevels.First);

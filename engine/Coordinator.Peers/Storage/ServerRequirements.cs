@@ -2,7 +2,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>The settings of a PostgreSQL session that durability depends on (rule 7).</summary>
+/// <summary>The settings of a PostgreSQL session that durability depends on (safety rule 7).</summary>
 internal sealed record ServerRequirements(
     string SynchronousCommit,
     string Fsync,
@@ -21,8 +21,9 @@ internal sealed record ServerRequirements(
 
     public static async Task<ServerRequirements> ReadAsync(NpgsqlConnection connection)
     {
-        // ALTER DATABASE and ALTER ROLE do not change open sessions, so the query looks up the default for a new one.
-        // A role's setting overrides a database's, and the connection string overrides both.
+        // ALTER DATABASE and ALTER ROLE do not change open sessions, so the query also looks up whether a new session
+        // would be read-only. A role's setting overrides a database's setting, and the connection string overrides
+        // both.
         await using var command = new NpgsqlCommand(
             """
             SELECT current_setting('synchronous_commit'), current_setting('fsync'), current_setting('full_page_writes'),

@@ -70,8 +70,8 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         while (await _waiting.Reader.WaitToReadAsync())
         {
-            // Yield so that other peers that the same event woke can join this statement. The cost for a single write
-            // is negligible.
+            // Yield so that other peers that are about to write can join this statement. The added latency for a single
+            // write is negligible.
             await Task.Yield();
             List<PendingWrite> gathered = Gather();
             WriteOutcome[] outcomes = await WriteAsync([.. gathered.Select(p => p.Write)]);
@@ -119,7 +119,8 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         try
         {
-            // Send nothing to a server that the last health check rejected, not even on the open connection.
+            // Send nothing if the last health check found that PostgreSQL does not meet the requirements, even if a
+            // connection is already open.
             if (_connections.Refusals is { Count: > 0 } refusals)
             {
                 throw DatabaseConnections.Refused(refusals);
@@ -168,9 +169,9 @@ internal sealed class SharedWriter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fails the writes of an activation whose connection was retired, as a broken connection would. The peer then
-    /// reactivates and records the identity of the database that it reaches now. Otherwise, the next process would treat a
-    /// lossless switchover as data loss.
+    /// Fails the writes of a peer that was activated before the connections were discarded, as a broken connection
+    /// would. The peer then reactivates and records the identity of the database that it now reaches. Without that
+    /// record, the next process would mistake a lossless database switchover for data loss.
     /// </summary>
     private void RequireReactivation(IReadOnlyList<PeerWrite> writes, int generation)
     {

@@ -6,8 +6,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Encodes a peer's sightings for its row. Each sighting consists of a peer ID, storage ID, epoch and <c>write_seq</c>,
-/// and one checksum follows the last sighting.
+/// Encodes the <c>sightings</c> column, in which a peer records how far the storage of each other peer has progressed.
+/// Each sighting consists of a peer ID, storage ID, epoch and <c>write_seq</c>. One checksum follows the last sighting.
 /// </summary>
 /// <remarks>Invariant: decoded data is complete and was written for this peer.</remarks>
 internal static class SightingsCodec
@@ -32,7 +32,10 @@ internal static class SightingsCodec
         return bytes;
     }
 
-    /// <summary>Decodes and verifies the sightings.</summary>
+    /// <summary>
+    /// Decodes and verifies the <c>sightings</c> column, which records how far the storage of each other peer has
+    /// progressed.
+    /// </summary>
     /// <exception cref="CorruptRowException">The data is corrupt.</exception>
     public static IReadOnlyList<PeerSighting> Decode(PeerKey key, ReadOnlySpan<byte> bytes)
     {

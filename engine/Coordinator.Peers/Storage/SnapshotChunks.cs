@@ -5,10 +5,12 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes. The writes need no fence,
-/// because chunks are unused until a fenced write references them (rule 8), and each activation writes only under its
-/// own epoch.
+/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes, called chunks.
 /// </summary>
+/// <remarks>
+/// Chunk writes do not check that the activation still owns the peer. Each activation writes only under its own epoch,
+/// and chunks are unused until a write that does check ownership references them (safety rule 8).
+/// </remarks>
 internal static class SnapshotChunks
 {
     public const string WriteSql =
@@ -46,9 +48,10 @@ internal static class SnapshotChunks
         parameters.With(key.Group).With(key.Peer.Value).With(epoch).With(snapshotId).With(chunk).With(data)
             .With(RowChecksums.Chunk(key, epoch, snapshotId, chunk, data.Span));
 
-    // Chunks of an epoch below the row's epoch can never become current, because a fenced write references only chunks
-    // of its own epoch. Chunks of the row's epoch are obsolete if they precede the pointer, and are still being written
-    // if they follow it. A pointer that moves concurrently can move only to chunks that neither clause matches.
+    // The peer's row points to its current snapshot. Chunks of an earlier epoch can never become current, because a
+    // write references only chunks of its own epoch. Chunks of the current epoch are obsolete if they are older than
+    // the current snapshot, and are still being written if they are newer. A concurrent write can therefore never
+    // switch to chunks that this statement deletes.
     /// <summary>Deletes one batch of a peer's obsolete chunks.</summary>
     /// <returns><see langword="true"/> if more chunks may remain.</returns>
     public static Task<bool> DeleteGarbageAsync(NpgsqlConnection connection, PeerKey key, SnapshotPointer keep)
@@ -119,7 +122,7 @@ internal static class SnapshotChunks
             byte[] bytes = reader.GetFieldValue<byte[]>(1);
             if (chunk != next || reader.GetInt32(2) != RowChecksums.Chunk(key, pointer.Epoch, pointer.Id, chunk, bytes))
             {
-                throw Damaged(key, pointer, next, chunk == next ? "checksum" : "missing");
+                throw Damaged(key, pointer, next, chunk == next ? "checksum mismatch" : "missing");
             }
 
             if (bytes.Length <= data.Length - read)

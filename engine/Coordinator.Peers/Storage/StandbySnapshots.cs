@@ -3,9 +3,9 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Estimates the age of the oldest MVCC snapshot for which a connected or disconnected standby makes the server retain
-/// rows. PostgreSQL reports only the snapshot's transaction ID, so the age is measured from a check that already saw a
-/// later ID in use.
+/// Estimates the age of the oldest MVCC snapshot that a standby holds, which prevents PostgreSQL from removing dead
+/// rows. Disconnected standbys count too. PostgreSQL reports only the snapshot's transaction ID, so the age is measured
+/// from an earlier health check that already saw a later ID in use.
 /// </summary>
 internal sealed class StandbySnapshots(TimeProvider time)
 {
@@ -18,7 +18,7 @@ internal sealed class StandbySnapshots(TimeProvider time)
     /// </summary>
     public async Task<TimeSpan?> ReadAgeAsync(NpgsqlConnection connection)
     {
-        // A role that is not allowed to see a standby's transaction ID reads null.
+        // The query returns NULL if the role is not allowed to see a standby's transaction ID.
         await using var command = new NpgsqlCommand(
             """
             SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint, (
@@ -34,7 +34,7 @@ internal sealed class StandbySnapshots(TimeProvider time)
         return AgeOf(next, held);
     }
 
-    /// <summary>Computes the age of the held transaction ID.</summary>
+    /// <summary>Computes how long a standby has held its transaction ID.</summary>
     /// <param name="next">The first unassigned transaction ID, including its wraparound epoch.</param>
     /// <param name="held">The 32-bit transaction ID that a standby holds, as PostgreSQL reports it.</param>
     private TimeSpan? AgeOf(long next, long? held)

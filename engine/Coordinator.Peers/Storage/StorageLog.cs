@@ -22,8 +22,8 @@ internal static partial class StorageLog
         "Activated peer {Key}: epoch {Epoch}, owner {Owner}, term {Term}, {Entries} entries")]
     public static partial void Activated(ILogger log, PeerKey key, long epoch, string owner, long term, int entries);
 
-    // This is only a warning, because the caller decides how serious it is. A missing row can belong to a peer that has
-    // just left.
+    // Log this as a warning and let the caller decide whether it is an error. For example, a missing row is normal for
+    // a peer that has just left its group.
     [LoggerMessage(2004, LogLevel.Warning, "Peer {Key} was not activated: {Result}")]
     public static partial void NotActivated(ILogger log, PeerKey key, ActivationResult result);
 

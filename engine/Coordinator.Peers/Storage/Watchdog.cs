@@ -5,7 +5,7 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Enforces a timeout on a command by closing its socket (rule 7). After a timeout, the connection is unusable and the
+/// Enforces a timeout on a command by closing its socket (safety rule 7). After a timeout, the connection is unusable and the
 /// outcome of the command is unknown.
 /// </summary>
 internal static class Watchdog
@@ -37,8 +37,9 @@ internal static class Watchdog
             catch (InvalidOperationException e)
                 when (e is ObjectDisposedException || connection.State != ConnectionState.Open)
             {
-                // The driver throws these exceptions when a connection breaks between two commands or at the end of
-                // one. While it is still closing the connection, the state remains Open.
+                // Npgsql throws these exceptions when a connection breaks between two commands or at the end of a
+                // command. ObjectDisposedException is checked separately, because the connection state remains Open
+                // while Npgsql is still closing it.
                 throw new NpgsqlException($"The database connection was lost: {e.Message}", e);
             }
         }

@@ -6,13 +6,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// The durability marker of one peer's storage (rule 4), kept as a human-readable file on the silo's machine.
+/// A human-readable file on the silo's machine that records how far one peer's storage has progressed. This durability
+/// marker reveals a database rollback (safety rule 4).
 /// </summary>
 /// <remarks>
 /// Invariants: when <see cref="WriteAsync"/> completes, the file is complete and durable, because a new file is flushed
-/// and renamed, and the directory is then flushed. A mark is overwritten only by a mark that covers it, and a verdict
-/// is never overwritten. This matters because silos on one machine can share the directory, and a silo that has lost
-/// the peer can write late.
+/// and renamed, and the directory is then flushed. The recorded position never moves backward, and a recorded finding
+/// of data loss is never overwritten. This matters because silos on one machine can share the directory, and a silo
+/// that no longer owns the peer can write late.
 /// </remarks>
 internal sealed class WitnessFile : IWitness
 {
@@ -63,11 +64,14 @@ internal sealed class WitnessFile : IWitness
 
     public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => Task.Run(Read, cancellationToken);
 
-    /// <summary>Writes the lowest possible mark, so that a mark from any activation is kept.</summary>
+    /// <summary>
+    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
+    /// recorded is kept.
+    /// </summary>
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
 
-    /// <summary>Updates the marker. A write that has started is not canceled.</summary>
+    /// <summary>Updates the durability marker. Cancellation has no effect once the file is being written.</summary>
     public Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken) => Task.Run(
         async () =>
         {
@@ -109,7 +113,9 @@ internal sealed class WitnessFile : IWitness
         return next.Mark;
     }
 
-    /// <summary>Reads the marker, treating a corrupt file as missing because it has nothing to compare with.</summary>
+    /// <summary>
+    /// Reads the durability marker. A corrupt file is treated as missing, because it contains no usable position.
+    /// </summary>
     private StorageWitness? ReadWhole()
     {
         try

@@ -4,7 +4,7 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>Options that control how a silo detects that its database was rolled back (rule 4).</summary>
+/// <summary>Options that control how a silo detects that its database was rolled back (safety rule 4).</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WitnessOptions
 {
@@ -37,8 +37,8 @@ public sealed record WitnessOptions
     internal Func<PeerKey, Guid, IWitness>? Rows { get; init; }
 
     /// <summary>
-    /// Returns whether the marker table shows that any peer has voted or acknowledged an entry. It is
-    /// <see langword="null"/> if there is no marker table.
+    /// A callback that returns whether the table of durability markers shows that any peer has voted or acknowledged an
+    /// entry. It is <see langword="null"/> if there is no such table.
     /// </summary>
     internal Func<CancellationToken, Task<bool>>? KnowPromisesAsync { get; init; }
 

@@ -74,7 +74,10 @@ internal sealed class WriteBatch
     public long?[] SnapshotBytes { get; }
     public int?[] SnapshotChecksums { get; }
 
-    /// <summary>The encoded sightings of each write, or <see langword="null"/> if they are unchanged.</summary>
+    /// <summary>
+    /// For each write, the encoded record of how far the other peers' storage has progressed, or <see langword="null"/>
+    /// if it is unchanged.
+    /// </summary>
     public byte[]?[] Sightings { get; }
 
     /// <summary>The one-based number of the write that each entry belongs to.</summary>
@@ -87,7 +90,9 @@ internal sealed class WriteBatch
     public ReadOnlyMemory<byte>[] EntryData { get; }
     public int[] EntryChecksums { get; }
 
-    /// <summary>The batch rows, each with the one-based number of its write.</summary>
+    /// <summary>
+    /// The rows for the <c>log_batch</c> table, each with the one-based number of the write that it belongs to.
+    /// </summary>
     public (int Write, LogBatch Row)[] Packed { get; }
 
     /// <summary>Returns the payload size of a write, which is used to limit the size of a statement.</summary>

@@ -49,7 +49,8 @@ internal static class WriteRules
 
     private static string? BrokenSnapshot(PeerWrite write)
     {
-        // Chunks of an earlier epoch are obsolete and may already have been deleted.
+        // A write may reference only snapshot chunks of its own epoch. Chunks of an earlier epoch are obsolete and may
+        // already have been deleted.
         if (write.Snapshot is { } snapshot && snapshot.Epoch != write.Epoch)
         {
             return $"the snapshot's chunks were written in epoch {snapshot.Epoch}";

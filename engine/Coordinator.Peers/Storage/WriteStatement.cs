@@ -5,8 +5,9 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// The fenced write statement of rule 3, prepared on a dedicated connection. It writes any number of peers in one round
-/// trip and one implicit transaction.
+/// The SQL statement that stores the writes of any number of peers in one round trip and one implicit transaction. It
+/// is prepared on a dedicated connection. A write succeeds only if its activation still owns the peer's row (safety
+/// rule 3).
 /// </summary>
 /// <remarks>
 /// Invariant: a peer's row, log and snapshot pointer change atomically, and only if the row matches the expected
@@ -28,7 +29,7 @@ internal sealed class WriteStatement : IAsyncDisposable
     // would read the whole table.
     //
     // Raft conditions: the term never decreases (§5.1), a vote never changes within a term (§5.2), and committed
-    // entries are kept (rule 8).
+    // entries are kept (safety rule 8).
     private const string Changes =
         """
         /* write */ WITH wanted AS MATERIALIZED (
@@ -109,9 +110,10 @@ internal sealed class WriteStatement : IAsyncDisposable
         FROM wanted w
         """;
 
-    // The valid part of a stored batch is above drop_through and up to keep_through, which is null if no entry is
-    // replaced. A batch with no valid part is deleted, and a partly valid batch is narrowed. New batches come only from
-    // writes that replace nothing, so their keys cannot conflict.
+    // A stored batch keeps only the entries that are above drop_through and not above keep_through. The value
+    // keep_through is null if the write replaces no entry. A batch that keeps no entries is deleted, and a batch that
+    // keeps some has its index range narrowed. New batches come only from writes that replace nothing, so their keys
+    // cannot conflict.
     private static readonly string BatchChanges =
         $"""
         , narrowed AS MATERIALIZED (
@@ -180,9 +182,10 @@ internal sealed class WriteStatement : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether the <c>log_batch</c> table was created after this statement was prepared. The check runs for
-    /// each activation that is new on this connection, because another silo may have written batches that must be
-    /// deleted when they are replaced. If this method throws, nothing was written.
+    /// Returns whether the <c>log_batch</c> table was created after this statement was prepared. The check runs for the
+    /// first write of each activation on this connection. Another silo may have written batch rows for that peer, and
+    /// an outdated statement would not delete them when it replaces their entries. If this method throws, nothing was
+    /// written.
     /// </summary>
     public async ValueTask<bool> IsOutdatedAsync(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
         !_hasBatches && !writes.All(_tails.Knows) && await HasBatchesAsync(_connection, connections);
@@ -191,7 +194,7 @@ internal sealed class WriteStatement : IAsyncDisposable
     /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
     /// may still commit.
     /// </summary>
-    /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the writes (rule 7).</exception>
+    /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the writes (safety rule 7).</exception>
     public async Task<WriteOutcome[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
         _warnings.Clear();
@@ -234,8 +237,8 @@ internal sealed class WriteStatement : IAsyncDisposable
         return outcomes;
     }
 
-    // The server commits when it reads the Sync message, after it has sent the rows and the command completion. The
-    // commit is therefore confirmed only at the end of the reader, which waits for the response to Sync.
+    // PostgreSQL commits only when it reads the protocol's Sync message, after it has already sent the result rows. The
+    // commit is therefore confirmed only when the data reader reaches its end, which waits for the response to Sync.
     private async Task<WriteOutcome[]> ReadOutcomesAsync(int writes)
     {
         var outcomes = new WriteOutcome[writes];

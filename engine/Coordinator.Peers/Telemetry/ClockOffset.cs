@@ -10,8 +10,9 @@ internal static class ClockOffset
     public static readonly TimeSpan Alarm = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Returns a lower bound on how far the other clock is ahead, which is negative if it is behind. A reading between
-    /// the times of the request and the response counts as no offset, regardless of the latency.
+    /// Returns a lower bound on how far the other clock is ahead of the local clock. The result is negative if the
+    /// other clock is behind. If the reported time lies between the local times of the request and the response, the
+    /// result is zero.
     /// </summary>
     public static TimeSpan AtLeast(DateTimeOffset asked, DateTimeOffset told, DateTimeOffset answered) =>
         told < asked ? told - asked

@@ -7,8 +7,8 @@ namespace Coordinator.Peers;
 
 /// <summary>Observable gauges for the groups and peers of this process.</summary>
 /// <remarks>
-/// Invariants: values are computed on demand, and only the counts of late jobs and long waits are cached. Only the
-/// leader's silo reports a group's contents, so the sum over all silos is the cluster total.
+/// Invariants: values are computed on demand, and only the counts of overdue jobs and long lock waits are cached. Only
+/// the leader's silo reports a group's sessions, locks and keys, so the sum over all silos is the cluster total.
 /// </remarks>
 internal sealed class GroupGauges : IDisposable
 {

@@ -4,10 +4,12 @@ using Coordinator.Replica;
 
 namespace Coordinator.Peers;
 
-/// <summary>Caches a count that a group's leader computes from its state.</summary>
+/// <summary>
+/// Caches a statistic, such as the number of overdue jobs, that a group's leader computes from its state.
+/// </summary>
 /// <remarks>
-/// Invariants: the count is refreshed about once a minute at most, only when it is read, and only if there is something
-/// to count. A reader never waits, and a quiesced group is never woken.
+/// Invariants: the value is refreshed about once a minute at most, only when it is read, and only if there is something
+/// to count. A reader never waits, and an idle group is never woken.
 /// </remarks>
 /// <param name="isAny">Returns whether there is anything to count.</param>
 internal sealed class LeaderCount<T>(Func<ReplicaStatus, bool> isAny, Func<ReplicaMachine, T> count, TimeProvider time)

@@ -1,10 +1,10 @@
 namespace Coordinator.Raft.Core;
 
-/// <summary>Holds outgoing messages until the caller takes them.</summary>
+/// <summary>Holds outgoing Raft messages until the caller takes them.</summary>
 /// <remarks>
-/// A vote or an acknowledgment waits until the state that it depends on is durable. Otherwise, a restart could break
-/// the promise that it makes (thesis §3.8). Rejections also wait, because they can depend on a vote or on entries that
-/// are not yet durable.
+/// A vote or an acknowledgment is held back until the state that it depends on is durable. Otherwise, the peer could
+/// restart and forget a vote or entries that it has already confirmed (thesis §3.8). Rejections are also held back,
+/// because they can depend on a vote or on entries that are not yet durable.
 /// </remarks>
 internal sealed class Outbox(PeerId self)
 {

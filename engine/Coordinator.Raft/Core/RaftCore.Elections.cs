@@ -3,7 +3,9 @@ using Coordinator.Raft.Quorum;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>Campaigns and votes (Raft §5.2, §5.4.1; thesis §9.6).</summary>
+/// <summary>
+/// The part of the Raft core that starts elections and responds to vote requests (Raft §5.2, §5.4.1; thesis §9.6).
+/// </summary>
 internal sealed partial class RaftCore
 {
     private static readonly ReadOnlyMemory<byte> TransferContext = "transfer"u8.ToArray();
@@ -15,7 +17,8 @@ internal sealed partial class RaftCore
         Election,
 
         /// <summary>
-        /// An election that the leader requested. Voters grant their vote even within the leader's lease.
+        /// An election that the leader requested in order to transfer its leadership. Voters take part even if they
+        /// have recently heard from the leader.
         /// </summary>
         Transfer,
     }
@@ -46,7 +49,8 @@ internal sealed partial class RaftCore
 
         if (HasUnappliedConfChange())
         {
-            // The peer could otherwise count votes against an outdated configuration.
+            // Do not campaign until the committed membership change is applied. Otherwise, this peer could count votes
+            // against an outdated configuration.
             _trace?.Invoke($"{Id} cannot campaign at term {Term}: a membership change is not yet applied");
             return;
         }
@@ -107,7 +111,8 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // Respond with the request's term. For a pre-vote, the local term is lower, and the candidate would ignore it.
+        // Respond with the term of the request. For a pre-vote, this peer's own term is lower, and the candidate would
+        // ignore a response with that term.
         Send(new Message { Type = VoteAnswer(pre), To = request.From, From = Id, Term = request.Term });
         _trace?.Invoke($"{Id} grants {request.Type} to {request.From} at term {request.Term}");
         if (!pre)

@@ -28,7 +28,8 @@ internal sealed partial class RaftCore
                 ForgetLeader();
                 break;
             case MessageType.TimeoutNow:
-                // Skip the pre-vote to save a round trip. The peer is not recovering from a partition.
+                // The leader is transferring leadership to this peer, so the peer is known not to be partitioned. Skip
+                // the pre-vote to save a round trip.
                 Hup(CampaignKind.Transfer);
                 break;
             case MessageType.ReadIndex when !Leader.IsNone:
@@ -50,7 +51,8 @@ internal sealed partial class RaftCore
 
     private void ForgetLeader()
     {
-        // With lease-based reads, the leader relies on this follower not voting during the lease.
+        // With lease-based reads, a follower must not forget its leader. The leader relies on its followers not voting
+        // for another candidate during the lease.
         if (_options.ReadOnlyOption != ReadOnlyOption.LeaseBased)
         {
             Leader = PeerId.None;
@@ -61,7 +63,8 @@ internal sealed partial class RaftCore
     {
         if (append.Index < Log.Committed)
         {
-            // The message is stale. All locally committed entries are also in the leader's log.
+            // The append starts before this peer's commit index, so it is stale. Respond with the commit index, because
+            // the leader's log matches this log up to that index.
             SendAppendAnswer(append.From, Log.Committed);
             return;
         }
@@ -72,7 +75,8 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // The consistency check failed (Raft §5.3). The hint skips whole terms of entries that cannot match.
+        // The consistency check failed (Raft §5.3). Send the leader a hint about where to retry, so that it can skip
+        // whole terms of entries that cannot match.
         LogPosition hint = Log.FindPossibleMatch(Math.Min(append.Index, Log.LastIndex), append.LogTerm);
         _trace?.Invoke($"{Id} rejects entries after {append.LogTerm}/{append.Index} from {append.From}, hint {hint}");
         Send(new Message

@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>The leader's handling of responses (Raft §5.3).</summary>
+/// <summary>The part of the Raft core in which a leader handles the messages that it receives (Raft §5.3).</summary>
 internal sealed partial class RaftCore
 {
     private void StepLeader(Message message)
@@ -57,8 +57,9 @@ internal sealed partial class RaftCore
 
     private void HandleRejection(Message rejection, Progress progress)
     {
-        // The hint skips the entries that the follower knows do not match, and the leader's log can rule out more. No
-        // leader entry at or before the hint can match if its term is higher than the follower's term at the hint.
+        // The follower's hint is the last index at which its log might match. The leader can go back further by
+        // skipping its own entries whose term is higher than the follower's term at that index, because those entries
+        // cannot match.
         long nextProbe = rejection.LogTerm > Term.Zero
             ? Log.FindPossibleMatch(rejection.RejectHint, rejection.LogTerm).Index
             : rejection.RejectHint;
@@ -78,8 +79,8 @@ internal sealed partial class RaftCore
     private void HandleAcknowledgement(Message answer, Progress progress)
     {
         bool news = progress.TryUpdate(answer.Index);
-        // A probed follower that confirms its known match index, for example after it was unreachable, resumes
-        // replication.
+        // Ignore an acknowledgment that contains nothing new, with one exception. If a follower in the probe state
+        // confirms its known match index, for example after it was unreachable, normal replication resumes.
         if (!news && !(progress.State == ProgressState.Probe && progress.Match == answer.Index))
         {
             return;
@@ -94,13 +95,13 @@ internal sealed partial class RaftCore
         }
         else if (!isSelf && progress.CanBumpCommit(Log.Committed))
         {
-            // A heartbeat would also deliver the commit index, but later.
+            // Send the new commit index to the follower now, instead of with the next heartbeat.
             SendAppend(answer.From, progress);
         }
 
         while (!isSelf && TrySendAppend(answer.From, progress, evenIfEmpty: false))
         {
-            // The in-flight window may now have room for several messages.
+            // The acknowledgment may have made room for several more in-flight messages, so send as many as possible.
         }
 
         if (answer.From == LeadTransferee && progress.Match == Log.LastIndex)
@@ -153,7 +154,8 @@ internal sealed partial class RaftCore
         }
 
         progress.BecomeProbe();
-        // After a successful delivery, wait for the acknowledgment. After a failure, retry after the next heartbeat.
+        // Pause replication to this follower. If the snapshot was delivered, replication resumes when the follower
+        // acknowledges it. If the delivery failed, replication resumes after the next heartbeat.
         progress.FlowPaused = true;
     }
 }

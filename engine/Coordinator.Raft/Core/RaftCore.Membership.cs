@@ -15,8 +15,8 @@ internal sealed partial class RaftCore
 
     public ConfState ApplyConfChange(ConfChangeV2 change)
     {
-        // A pending snapshot has already installed a later configuration. That configuration includes any change that
-        // was handed out before the snapshot arrived and is applied only now.
+        // Skip the change if a snapshot is pending. The change was passed to the application before the snapshot
+        // arrived, and the snapshot has already installed a later configuration that includes it.
         if (Log.Unstable.Snapshot is null)
         {
             SwitchTo(new MembershipChanger(_tracker, Log.LastIndex).Apply(change));
@@ -57,8 +57,9 @@ internal sealed partial class RaftCore
     {
         if (_tracker.Configuration.AutoLeave && Log.Applied >= _pendingConfIndex && State == RaftState.Leader)
         {
-            // The empty change has a size of zero, so no size limit rejects it, but a leadership transfer does. In that
-            // case, this leader or the next one retries when the transfer ends and after each applied entry.
+            // Propose an empty change, which leaves the joint configuration. No size limit rejects the empty change,
+            // but a leadership transfer in progress does. In that case, this leader or the next one retries when the
+            // transfer ends and after each applied entry.
             Propose(EntryType.ConfChangeV2, data: default);
         }
     }
@@ -107,7 +108,8 @@ internal sealed partial class RaftCore
             }
         }
 
-        // Pending reads wait for heartbeat responses, but no other peer is left to send one.
+        // If this peer is the only member left, no heartbeat responses will arrive to confirm the pending reads, so
+        // serve the reads now.
         if (_tracker.Peers.Count == 1)
         {
             AnswerConfirmedReads();

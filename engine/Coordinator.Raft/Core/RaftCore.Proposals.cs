@@ -100,7 +100,8 @@ internal sealed partial class RaftCore
             }
             else
             {
-                // A rejected change becomes an empty entry, so that the indexes that the caller expects stay valid.
+                // Replace a rejected membership change with an empty entry, so that the other entries keep the indexes
+                // that the caller expects.
                 AppendOwn(EntryType.Normal, data: default, entry.Stamp);
             }
         }

@@ -4,7 +4,8 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// The leader's sending of entries, snapshots and heartbeats, and its commit rule (Raft §5.3, §5.4.2, §7).
+/// The part of the Raft core in which a leader sends entries, snapshots and heartbeats, and commits entries (Raft §5.3,
+/// §5.4.2, §7).
 /// </summary>
 internal sealed partial class RaftCore
 {
@@ -25,9 +26,9 @@ internal sealed partial class RaftCore
     private void SendAppend(PeerId to, Progress progress) => TrySendAppend(to, progress, evenIfEmpty: true);
 
     /// <summary>
-    /// Sends one append with as many entries as fit, or a snapshot if the entries were compacted. An empty append still
-    /// carries the commit index and probes the follower's position. Returns <see langword="false"/> if nothing was
-    /// sent.
+    /// Sends one append message with as many entries as fit, or a snapshot if the entries were compacted. An append
+    /// message without entries still carries the commit index and probes the follower's position. Returns
+    /// <see langword="false"/> if nothing was sent.
     /// </summary>
     private bool TrySendAppend(PeerId to, Progress progress, bool evenIfEmpty)
     {
@@ -44,8 +45,9 @@ internal sealed partial class RaftCore
 
         EntrySlice entries = EntrySlice.Empty;
         bool mayCarryEntries = progress.State != ProgressState.Replicate || !progress.Inflights.IsFull;
-        // If the window is full and all in-flight messages were lost, only an empty append can recover. Its rejection
-        // clears the window.
+        // If the limit of in-flight messages is reached, send an append message without entries. If all in-flight
+        // messages were lost, the follower rejects that message, which resets the in-flight count and lets replication
+        // recover.
         bool available = !mayCarryEntries
             || Log.TryGetEntries(progress.Next, _options.MaxMessageBytes, out entries);
         if (entries.IsEmpty && !evenIfEmpty)

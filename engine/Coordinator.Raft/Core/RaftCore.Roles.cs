@@ -45,8 +45,8 @@ internal sealed partial class RaftCore
         // scanning it.
         _pendingConfIndex = Log.LastIndex;
         _trace?.Invoke($"{Id} is the leader at term {Term}");
-        // An entry of its own term lets the leader commit entries of earlier terms (Raft §5.4.2) and learn the commit
-        // index (§8).
+        // Append an empty entry. A new leader needs an entry of its own term to commit the entries of earlier terms
+        // (Raft §5.4.2) and to learn the commit index (§8).
         AppendOwn(EntryType.Normal, data: default, stamp: 0);
         AcknowledgeOwnAppend();
     }

@@ -92,20 +92,23 @@ internal sealed partial class RaftCore
     {
         if ((_options.CheckQuorum || _options.PreVote) && message.Type is (MessageType.Heartbeat or MessageType.App))
         {
-            // Either the message is stale, or this peer raised its term while it was partitioned. With leases or
-            // pre-vote, vote requests cannot spread that term. This response spreads it, which lets the peer rejoin the
+            // A leader with a lower term sent this message. Either the message is stale, or this peer raised its term
+            // while it was partitioned. With leader leases or pre-vote, this peer's vote requests do not make other
+            // peers adopt the higher term. This response makes the leader adopt it, so that this peer can rejoin the
             // group.
             Send(new Message { Type = MessageType.AppResp, To = message.From, From = Id, Term = Term });
         }
         else if (message.Type == MessageType.PreVote)
         {
-            // Without this response, a candidate with a shorter log could stay at a lower term forever.
+            // Reject the pre-vote explicitly, so that the candidate learns the current term. Otherwise, a candidate
+            // with a shorter log could stay at a lower term forever.
             Reject(message, MessageType.PreVoteResp);
         }
         else if (message.Type == MessageType.StorageAppendResp && message.Snapshot is { } snapshot)
         {
-            // The entries may have been replaced in a later term, so they are not marked as stable. A snapshot contains
-            // only committed state and is valid in every term.
+            // The storage write started in an earlier term. Its entries may have been replaced since, so they are not
+            // marked as stable. Its snapshot is accepted, because a snapshot contains only committed state and is valid
+            // in every term.
             SnapshotWritten(snapshot);
         }
     }

@@ -1,6 +1,6 @@
 namespace Coordinator.Raft.Core;
 
-/// <summary>Timers, measured in ticks.</summary>
+/// <summary>The part of the Raft core that advances the election and heartbeat timers on each tick.</summary>
 internal sealed partial class RaftCore
 {
     private int _heartbeatElapsed;
@@ -18,13 +18,13 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Resumes after an idle period in which no peer was expected to send messages. That period is evidence neither of
-    /// a failed leader nor of an active quorum.
+    /// Restarts the timers after an idle period in which no peer was expected to send messages. A follower must not
+    /// treat that silence as a leader failure, and a leader must not assume that it still has a quorum.
     /// </summary>
     public void Wake()
     {
-        // Earlier responses may be very old. Another leader may have been elected since, and this leader must find out
-        // (Raft §6).
+        // Discard the follower responses from before the idle period. Another leader may have been elected since then,
+        // so this leader must confirm its quorum again (Raft §6).
         ForgetAnswers();
         _heartbeatElapsed = _options.HeartbeatTicks;
         _election.Restart();
@@ -65,8 +65,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Steps down if no quorum has responded. Such a leader cannot serve requests, and stepping down lets its clients
-    /// move to another peer (Raft §6).
+    /// Makes the leader step down if no quorum has responded within an election timeout. A leader without a quorum
+    /// cannot serve requests, and stepping down lets its clients move to another peer (Raft §6).
     /// </summary>
     private void CheckQuorum()
     {

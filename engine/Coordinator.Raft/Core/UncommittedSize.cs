@@ -8,7 +8,10 @@ internal sealed class UncommittedSize(long maxBytes)
 {
     private long _bytes;
 
-    /// <summary>The number of bytes that still fit. The value is negative if the limit is exceeded.</summary>
+    /// <summary>
+    /// The number of uncommitted bytes that can still be added before the limit is reached. The value is negative if
+    /// the limit is exceeded.
+    /// </summary>
     public long Room => maxBytes - _bytes;
 
     /// <summary>

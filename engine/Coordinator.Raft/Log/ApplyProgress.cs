@@ -20,13 +20,14 @@ internal sealed class ApplyProgress(long applied, long maxBytes)
 
     public bool Paused { get; private set; }
 
-    /// <summary>The number of bytes that can be handed out next.</summary>
+    /// <summary>
+    /// The number of bytes of committed entries that can still be passed to the application before the size limit is
+    /// reached.
+    /// </summary>
     public long Room => maxBytes - _bytes;
 
-    /// <summary>
-    /// Records that entries were handed out. <paramref name="appliable"/> is the last index that could have been handed
-    /// out without the size limit.
-    /// </summary>
+    /// <summary>Records that <paramref name="entries"/> were passed to the application to be applied.</summary>
+    /// <param name="appliable">The last index that could have been passed if there were no size limit.</param>
     public void Started(EntrySlice entries, long appliable)
     {
         Applying = entries.Last.Index;

@@ -44,8 +44,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Gets the term of an index in [FirstIndex - 1, LastIndex]. The term before the first entry is retained for log
-    /// matching.
+    /// Gets the term of the entry at an index in [FirstIndex - 1, LastIndex]. The term of the last compacted entry
+    /// (FirstIndex - 1) is retained for the log consistency check.
     /// </summary>
     public bool TryGetTerm(long index, out Term term)
     {

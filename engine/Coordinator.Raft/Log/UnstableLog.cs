@@ -1,8 +1,8 @@
 namespace Coordinator.Raft.Log;
 
 /// <summary>
-/// The tail of the log that is not yet in storage, and any snapshot that is not yet stored. Data that was handed out
-/// for writing is in progress until storage confirms it.
+/// The tail of the log that is not yet in storage, and any snapshot that is not yet stored. Entries and snapshots stay
+/// here while they are being written, until storage confirms the write.
 /// </summary>
 /// <remarks>First &lt;= NextToWrite &lt;= Last + 1 always holds, and a snapshot precedes the entries.</remarks>
 internal sealed class UnstableLog
@@ -10,7 +10,7 @@ internal sealed class UnstableLog
     private readonly EntryRing _entries;
     private bool _snapshotInProgress;
 
-    // The index of the first unstable membership change, or 0 if there is none.
+    // The index of the first membership change that is not yet in storage, or 0 if there is none.
     private long _firstConfChange;
 
     public UnstableLog(long nextIndex)
@@ -19,7 +19,7 @@ internal sealed class UnstableLog
         NextToWrite = nextIndex;
     }
 
-    /// <summary>The first index that is not stable.</summary>
+    /// <summary>The index of the first entry that is not yet durable in storage.</summary>
     public long First => _entries.First;
 
     /// <summary>The index of the first entry that has not been handed out for writing.</summary>
@@ -38,7 +38,10 @@ internal sealed class UnstableLog
 
     public Snapshot? SnapshotToWrite => _snapshotInProgress ? null : Snapshot;
 
-    /// <summary>The last index before the first unstable membership change.</summary>
+    /// <summary>
+    /// The last index before the first membership change that is not yet in storage, or <see cref="long.MaxValue"/> if
+    /// there is no such change.
+    /// </summary>
     public long LastBeforeConfChange => _firstConfChange == 0 ? long.MaxValue : _firstConfChange - 1;
 
     public EntrySlice EntriesToWrite() => _entries.Slice(NextToWrite, _entries.Last + 1, long.MaxValue);

@@ -4,7 +4,8 @@ namespace Coordinator.Raft;
 public enum ConfChangeTransition : byte
 {
     /// <summary>
-    /// A single change takes effect directly. Several changes behave like <see cref="JointImplicit"/>.
+    /// A single change takes effect directly, without a joint configuration. A set of several changes is handled as
+    /// with <see cref="JointImplicit"/>.
     /// </summary>
     Auto = 0,
 

@@ -7,7 +7,8 @@ namespace Coordinator.Raft;
 /// A set of membership changes that take effect together. Its entry type is <see cref="EntryType.ConfChangeV2"/>.
 /// </summary>
 /// <remarks>
-/// The empty change leaves a joint configuration. It is encoded as zero bytes, so no size limit can reject it.
+/// An empty set of changes makes the group leave its joint configuration. The empty set is encoded as zero bytes, so no
+/// size limit can reject it.
 /// </remarks>
 public sealed record ConfChangeV2
 {
@@ -31,10 +32,11 @@ public sealed record ConfChangeV2
     /// <summary>Whether the leader automatically leaves the joint configuration.</summary>
     public bool AutoLeaves => EntersJoint && Transition != ConfChangeTransition.JointExplicit;
 
-    /// <summary>
-    /// Encodes the change as the format, the transition, the count (2 bytes), each change's type and peer (8 bytes,
-    /// little-endian), and the context.
-    /// </summary>
+    /// <summary>Serializes the change.</summary>
+    /// <remarks>
+    /// The layout is the format version (1 byte), the transition (1 byte), the number of changes (2 bytes), the changes
+    /// and the context. Each change consists of its type (1 byte) and its peer ID (8 bytes). Numbers are little-endian.
+    /// </remarks>
     public ReadOnlyMemory<byte> Encode()
     {
         if (LeavesJoint && Context.IsEmpty)

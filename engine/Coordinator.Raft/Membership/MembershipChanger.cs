@@ -4,13 +4,15 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Membership;
 
 /// <summary>
-/// Computes the configuration that results from a membership change, which is applied directly, enters a joint
-/// configuration or leaves one (Raft §6). The tracker is not modified. Every result that is not a rejection is a valid
-/// configuration.
+/// Computes the configuration that results from a membership change, without modifying the progress tracker. A change
+/// either takes effect directly, enters a joint configuration or leaves a joint configuration (Raft §6). The result is
+/// either a valid configuration or a rejection.
 /// </summary>
 internal readonly struct MembershipChanger(ProgressTracker tracker, long lastIndex)
 {
-    /// <summary>Computes the outcome of a change of any kind.</summary>
+    /// <summary>
+    /// Computes the configuration that results from a membership change, or the reason why the change is rejected.
+    /// </summary>
     public MembershipOutcome Apply(ConfChangeV2 change) =>
         change.LeavesJoint ? LeaveJoint()
         : change.EntersJoint ? EnterJoint(change.AutoLeaves, change.Changes)
@@ -37,8 +39,8 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     }
 
     /// <summary>
-    /// Enters a joint configuration. The current voters become the outgoing half, and the changed voters become the
-    /// incoming half.
+    /// Enters a joint configuration. The current voters become the outgoing voter set. The incoming voter set is the
+    /// current voters with <paramref name="changes"/> applied.
     /// </summary>
     public MembershipOutcome EnterJoint(bool autoLeave, IReadOnlyList<ConfChangeSingle> changes)
     {
@@ -57,7 +59,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
         return draft.Incoming.IsEmpty ? MembershipRefusal.RemovesAllVoters : Checked(draft);
     }
 
-    /// <summary>Leaves a joint configuration, so that only the incoming half forms quorums.</summary>
+    /// <summary>Leaves a joint configuration, so that only the incoming (new) voters form quorums.</summary>
     public MembershipOutcome LeaveJoint()
     {
         if (!tracker.Configuration.IsJoint)
@@ -71,8 +73,8 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     }
 
     /// <summary>
-    /// Builds the configuration that a <see cref="ConfState"/> describes, with new progress for every peer. The tracker
-    /// must be empty.
+    /// Builds the configuration that a <see cref="ConfState"/> describes, and creates a new replication progress record
+    /// for every peer. The progress tracker must not contain any peers yet.
     /// </summary>
     public MembershipOutcome Restore(ConfState state)
     {

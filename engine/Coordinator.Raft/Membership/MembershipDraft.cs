@@ -4,8 +4,8 @@ using Coordinator.Raft.Tracker;
 namespace Coordinator.Raft.Membership;
 
 /// <summary>
-/// A mutable copy of a configuration and its peers' progress. The tracker is unaffected until the caller switches to
-/// the result.
+/// A mutable copy of a configuration and of the replication progress of its peers. Changes to the copy do not affect
+/// the progress tracker until the caller installs the result.
 /// </summary>
 internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 {
@@ -55,7 +55,10 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
         }
     }
 
-    /// <summary>Removes the outgoing half and turns staged learners into learners.</summary>
+    /// <summary>
+    /// Leaves the joint configuration. Removes the outgoing voter set, and turns the peers in <c>LearnersNext</c> into
+    /// learners.
+    /// </summary>
     public void LeaveJoint()
     {
         foreach (PeerId id in _learnersNext)
@@ -111,7 +114,8 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
         Peers.Set(id, progress);
         if (Outgoing.Contains(id))
         {
-            // The peer is still a voter in the outgoing half, and a peer cannot be both a voter and a learner.
+            // The peer is still an outgoing voter and cannot be a learner at the same time. It becomes a learner when
+            // the group leaves the joint configuration.
             _learnersNext = _learnersNext.With(id);
         }
         else
@@ -139,8 +143,8 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     private void Track(PeerId id, bool isLearner)
     {
-        // Probe from the end of the log. The peer starts as active, because an immediate quorum check would otherwise
-        // count it as unavailable before it could respond.
+        // Start probing the new peer at the end of the log. Mark it as recently active, because an immediate quorum
+        // check would otherwise count it as unavailable before it could respond.
         Progress progress = tracker.NewProgress(match: 0, next: Math.Max(lastIndex, 1));
         progress.IsLearner = isLearner;
         progress.RecentActive = true;

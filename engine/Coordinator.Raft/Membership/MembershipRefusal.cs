@@ -5,18 +5,21 @@ internal enum MembershipRefusal : byte
 {
     None,
 
-    /// <summary>The current joint configuration must be left before another is entered.</summary>
+    /// <summary>The change would enter a joint configuration, but the configuration is already joint.</summary>
     AlreadyJoint,
     NotJoint,
     SimpleWhileJoint,
 
-    /// <summary>An empty configuration must get its first voter through a simple change.</summary>
+    /// <summary>
+    /// The configuration has no voters, so it cannot enter a joint configuration. The first voter must be added by a
+    /// direct change.
+    /// </summary>
     NoVoterToJoin,
     RemovesAllVoters,
 
     /// <summary>
-    /// Majorities of the old and new voters are guaranteed to overlap only if the sets differ by at most one voter
-    /// (thesis §4.1).
+    /// A direct change would add or remove more than one voter. Majorities of the old and new voters are guaranteed to
+    /// overlap only if the sets differ by at most one voter (thesis §4.1).
     /// </summary>
     SeveralVotersAtOnce,
 }

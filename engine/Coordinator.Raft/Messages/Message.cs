@@ -14,7 +14,8 @@ public sealed record Message
     public Term Term { get; init; }
 
     /// <summary>
-    /// The term of the entry at <see cref="Index"/>. In a rejection, the term of the entry at the hint.
+    /// The term of the entry at <see cref="Index"/>. In a rejected append, this is the term of the entry at
+    /// <see cref="RejectHint"/>.
     /// </summary>
     public Term LogTerm { get; init; }
 
@@ -35,8 +36,9 @@ public sealed record Message
     public long RejectHint { get; init; }
 
     /// <summary>
-    /// Data that depends on the message type. A heartbeat carries the position of the reads that its responses confirm.
-    /// A vote request carries the reason for the election. A read request and its response carry the caller's context.
+    /// Data that depends on the message type. In a heartbeat, it identifies the pending reads that the heartbeat
+    /// responses confirm. In a vote request, it marks an election that a leadership transfer started. In a read request
+    /// and its response, it is the caller's context.
     /// </summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 

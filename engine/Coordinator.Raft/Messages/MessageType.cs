@@ -18,8 +18,8 @@ public enum MessageType : byte
     App = 3,
 
     /// <summary>
-    /// The response to <see cref="App"/>. It either confirms a match up to Index, or rejects the append with a hint
-    /// where the logs may match.
+    /// The response to <see cref="App"/>. It either confirms that the logs match up to <c>Index</c>, or rejects the
+    /// append and gives an index at which the logs may match.
     /// </summary>
     AppResp = 4,
 
@@ -32,16 +32,23 @@ public enum MessageType : byte
     Heartbeat = 8,
     HeartbeatResp = 9,
 
-    /// <summary>A local message that reports that the last message to the peer in From was not delivered.</summary>
+    /// <summary>
+    /// A local message that reports a delivery failure. <c>From</c> identifies the peer that could not be reached.
+    /// </summary>
     Unreachable = 10,
 
-    /// <summary>A local message that reports the outcome of sending a snapshot to the peer in From.</summary>
+    /// <summary>
+    /// A local message that reports whether a snapshot was delivered. <c>From</c> identifies the peer to which the
+    /// snapshot was sent.
+    /// </summary>
     SnapStatus = 11,
 
     /// <summary>A local message that makes the leader check whether a quorum has responded recently.</summary>
     CheckQuorum = 12,
 
-    /// <summary>A request to transfer leadership to the peer in From.</summary>
+    /// <summary>
+    /// A request to transfer leadership. <c>From</c> identifies the peer that should become the leader.
+    /// </summary>
     TransferLeader = 13,
 
     /// <summary>The leader's instruction to its successor to campaign immediately.</summary>
@@ -53,23 +60,36 @@ public enum MessageType : byte
     PreVote = 17,
     PreVoteResp = 18,
 
-    /// <summary>Instructs the local durable log to write and then deliver the message's Responses.</summary>
+    /// <summary>
+    /// Instructs local storage to write the entries, hard state and snapshot in the message. The messages in
+    /// <c>Responses</c> must be delivered after the write is durable.
+    /// </summary>
     StorageAppend = 19,
     StorageAppendResp = 20,
 
-    /// <summary>Instructs the local state machine to apply entries and then deliver the message's Responses.</summary>
+    /// <summary>
+    /// Instructs the local state machine to apply the entries in the message. The messages in <c>Responses</c> must be
+    /// delivered afterward.
+    /// </summary>
     StorageApply = 21,
     StorageApplyResp = 22,
 
-    /// <summary>Makes a follower forget its leader, so that it can grant votes within the lease.</summary>
+    /// <summary>
+    /// Makes a follower forget its leader, so that it can vote for a candidate without waiting for the election
+    /// timeout.
+    /// </summary>
     ForgetLeader = 23,
 
     /// <summary>
-    /// Asks another peer how far it has seen the sender's storage advance. The driver handles this message, and the
-    /// core never receives it.
+    /// Asks another peer for the latest epoch and storage write of the sender that it has seen. The sender uses the
+    /// response to detect a rollback of its own database. The replica handles this message, and the Raft core never
+    /// receives it.
     /// </summary>
     StorageQuestion = 64,
 
-    /// <summary>The response to <see cref="StorageQuestion"/>. The core never receives it.</summary>
+    /// <summary>
+    /// The response to <see cref="StorageQuestion"/>. The replica handles this message, and the Raft core never
+    /// receives it.
+    /// </summary>
     StorageAnswer = 65,
 }

@@ -1,6 +1,6 @@
 namespace Coordinator.Raft;
 
-/// <summary>Classifies message types by their permitted origin.</summary>
+/// <summary>Classifies Raft message types as local messages or responses.</summary>
 public static class MessageTypes
 {
     /// <summary>
@@ -18,7 +18,10 @@ public static class MessageTypes
         or MessageType.StorageApply
         or MessageType.StorageApplyResp;
 
-    /// <summary>Returns whether this type is a response. Responses from untracked peers are ignored.</summary>
+    /// <summary>
+    /// Returns whether this message type is a response. Raft ignores responses from peers that are not in its
+    /// configuration.
+    /// </summary>
     public static bool IsResponse(this MessageType type) => type
         is MessageType.AppResp
         or MessageType.VoteResp

@@ -12,7 +12,7 @@ public sealed record JointConfig(MajorityConfig Incoming, MajorityConfig Outgoin
 
     public bool Contains(PeerId id) => Incoming.Contains(id) || Outgoing.Contains(id);
 
-    /// <summary>Returns the distinct members of both halves in ascending order.</summary>
+    /// <summary>Returns the distinct members of the incoming and outgoing voter sets, in ascending order.</summary>
     public MajorityConfig Ids() => IsJoint ? MajorityConfig.Create([.. Incoming, .. Outgoing]) : Incoming;
 
     /// <inheritdoc cref="MajorityConfig.CommittedIndex"/>
@@ -20,7 +20,8 @@ public sealed record JointConfig(MajorityConfig Incoming, MajorityConfig Outgoin
         Math.Min(Incoming.CommittedIndex(acknowledged), Outgoing.CommittedIndex(acknowledged));
 
     /// <summary>
-    /// Returns the result of an election. It is won if both halves are won, and lost if either half is lost.
+    /// Returns the result of an election. A candidate wins if it has a majority in both the incoming and the outgoing
+    /// voter set. It loses if it can no longer reach a majority in one of them.
     /// </summary>
     public VoteResult VoteResult(Func<PeerId, bool?> vote)
     {

@@ -5,7 +5,8 @@ namespace Coordinator.Raft.Quorum;
 
 /// <summary>An immutable set of peers that decides by majority. The IDs are distinct and in ascending order.</summary>
 /// <remarks>
-/// The empty set agrees to everything, so a joint configuration with an empty half behaves like its other half.
+/// An empty set counts as having a majority for every decision. A joint configuration with one empty voter set
+/// therefore behaves like its other voter set.
 /// </remarks>
 [CollectionBuilder(typeof(MajorityConfig), nameof(Create))]
 public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityConfig>
@@ -73,7 +74,8 @@ public sealed class MajorityConfig : IReadOnlyList<PeerId>, IEquatable<MajorityC
         }
 
         indexes.Sort();
-        // A majority of n is n/2 + 1 members. That many of the sorted values are at or above this element.
+        // A majority of n members is n/2 + 1. In ascending order, the element at position n - (n/2 + 1) is the highest
+        // index that a majority has acknowledged.
         return indexes[Count - ((Count / 2) + 1)];
     }
 

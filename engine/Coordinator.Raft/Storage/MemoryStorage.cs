@@ -36,8 +36,8 @@ public sealed class MemoryStorage : IRaftStorage
     public long LastIndex => _entries.Last;
 
     /// <summary>
-    /// Creates a log from a peer's durable state. The entries start right after the snapshot, or earlier if a tail is
-    /// retained for slow followers.
+    /// Creates an in-memory log from a peer's durable state. The entries start right after the snapshot, or earlier if
+    /// older entries were retained for slow followers.
     /// </summary>
     /// <param name="confState">The membership as of the applied index, which is at or after the snapshot.</param>
     public static MemoryStorage Load(
@@ -50,7 +50,8 @@ public sealed class MemoryStorage : IRaftStorage
         storage._compactedTerm = snapshot.Term;
         if (!entries.IsEmpty && entries[0].Index <= snapshot.Index)
         {
-            // Treat the first entry of the tail as compacted, because the term of its predecessor is no longer known.
+            // The entries start at or before the snapshot. Treat the first entry as compacted, because the term of its
+            // predecessor is no longer known.
             storage._entries.Reset(entries[0].Index + 1);
             storage._compactedTerm = entries[0].Term;
             entries = entries[1..];

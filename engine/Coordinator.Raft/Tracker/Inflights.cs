@@ -1,6 +1,9 @@
 namespace Coordinator.Raft.Tracker;
 
-/// <summary>Tracks the last index and size of each in-flight append message to one follower, oldest first.</summary>
+/// <summary>
+/// Tracks the window of unacknowledged append messages to one follower. It records the last entry index and the size of
+/// each message, oldest first.
+/// </summary>
 /// <remarks>
 /// The indexes are ascending. Nothing is added while the window is full, and the window always allows at least one
 /// message.
@@ -15,8 +18,8 @@ internal sealed class Inflights(int maxMessages, long maxBytes)
     public int Count { get; private set; }
 
     /// <summary>
-    /// Whether the window is full. A byte limit of 0 means no limit. The message that reaches the byte limit is still
-    /// accepted.
+    /// Whether the limit on the number or total size of in-flight messages has been reached. A byte limit of 0 means no
+    /// limit. The message that crosses the byte limit is still accepted.
     /// </summary>
     public bool IsFull => Count >= Math.Min(_window, maxMessages) || (maxBytes != 0 && _bytes >= maxBytes);
 
@@ -52,12 +55,15 @@ internal sealed class Inflights(int maxMessages, long maxBytes)
     }
 
     /// <summary>
-    /// Shrinks the window to one message after a rejection. On a network that reorders messages, part of every full
-    /// window would otherwise be rejected and resent, without end.
+    /// Allows only one in-flight message, after the follower rejected an append. Otherwise, on a network that reorders
+    /// messages, some messages of every full window would be rejected and resent indefinitely.
     /// </summary>
     public void Narrow() => _window = 1;
 
-    /// <summary>Doubles the window, up to the limit, after a message was acknowledged.</summary>
+    /// <summary>
+    /// Doubles the allowed number of in-flight messages, up to the configured maximum, after a message was
+    /// acknowledged.
+    /// </summary>
     public void Widen() => _window = _window > maxMessages / 2 ? int.MaxValue : _window * 2;
 
     private void Grow()

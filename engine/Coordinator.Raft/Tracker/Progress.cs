@@ -7,7 +7,8 @@ namespace Coordinator.Raft.Tracker;
 /// </remarks>
 internal sealed class Progress(long match, long next, Inflights inflights)
 {
-    // The highest commit index in flight to the peer. It decreases when the sent messages are probably lost.
+    // The highest commit index that has been sent to the peer. The value is lowered when the sent messages are assumed
+    // to be lost.
     private long _sentCommit;
 
     /// <summary>The last index at which the peer's log is known to match.</summary>
@@ -40,7 +41,8 @@ internal sealed class Progress(long match, long next, Inflights inflights)
     public bool IsPaused => State == ProgressState.Snapshot || FlowPaused;
 
     /// <summary>
-    /// Creates a copy for a configuration that might be rejected. The copy shares the in-flight window.
+    /// Creates a copy for use in a draft configuration, which may be discarded. The copy shares <see cref="Inflights"/>
+    /// with the original.
     /// </summary>
     public Progress Clone() => (Progress)MemberwiseClone();
 
@@ -67,7 +69,10 @@ internal sealed class Progress(long match, long next, Inflights inflights)
         _sentCommit = index;
     }
 
-    /// <summary>Records that the in-flight snapshot was lost, so nothing beyond <see cref="Match"/> is known.</summary>
+    /// <summary>
+    /// Records that the snapshot was not delivered. The peer's log is then known to match only up to
+    /// <see cref="Match"/>.
+    /// </summary>
     public void AbortSnapshot() => PendingSnapshot = 0;
 
     /// <summary>
@@ -120,10 +125,10 @@ internal sealed class Progress(long match, long next, Inflights inflights)
         return true;
     }
 
-    /// <summary>
-    /// Records that the peer rejected an append after <paramref name="rejected"/> and that its log may match at
-    /// <paramref name="matchHint"/>. Returns <see langword="false"/> if the rejection is stale.
-    /// </summary>
+    /// <summary>Lowers <see cref="Next"/> after the peer rejected an append message.</summary>
+    /// <param name="rejected">The index that preceded the entries of the rejected message.</param>
+    /// <param name="matchHint">The index at which the peer's log may match.</param>
+    /// <returns><see langword="false"/> if the rejection is stale and was ignored.</returns>
     public bool TryDecrease(long rejected, long matchHint)
     {
         if (State == ProgressState.Replicate)

@@ -9,7 +9,8 @@ namespace Coordinator.Replica;
 /// </summary>
 internal sealed class Activation
 {
-    /// <param name="state">The replicated state, which is retained across activations (rule 4).</param>
+    /// <summary>Initializes an activation from the data that was loaded from the peer's storage.</summary>
+    /// <param name="state">The replicated state, which is retained across activations (safety rule 4).</param>
     /// <param name="number">The sequence number of this activation within the replica.</param>
     /// <param name="snapshotToSend">Provides a snapshot when Raft needs to send one.</param>
     public Activation(
@@ -19,8 +20,8 @@ internal sealed class Activation
         long applied = AppliedInLog(loaded, state.AppliedIndex, appliedTerms);
         HardState hardState = loaded.HardState with { Commit = Math.Max(loaded.HardState.Commit, applied) };
         SnapshotPointer pointer = loaded.Snapshot.Pointer;
-        // Use the snapshot's own membership. The state may have applied a later change, but the snapshot's recipient
-        // applies that change from the log.
+        // Use the membership that is stored in the snapshot. The replicated state may already have applied a later
+        // membership change, but a peer that receives the snapshot applies that change from the log.
         ConfState members = CoordinationState.ReadMembership(loaded.Snapshot.Data).ConfState;
         var snapshot = new Snapshot(pointer.Index, pointer.Term, members, default);
         Mirror = MemoryStorage.Load(hardState, state.Membership.ConfState, snapshot, loaded.Entries.ToArray());
@@ -45,12 +46,15 @@ internal sealed class Activation
             Seed = unchecked(options.Seed + (0x9E3779B97F4A7C15 * number)),
         });
         Writes = new WritePipeline(loaded, Mirror, sightings, options);
-        // The state and the mirror now hold the data, so drop this copy.
+        // The replicated state and the in-memory log now hold the snapshot data and the entries, so release the loaded
+        // copies.
         Stored = loaded with { Entries = [], Snapshot = loaded.Snapshot with { Data = default } };
         Snapshots = new SnapshotPlanner(options, pointer, loaded.Epoch, state.AppliedIndex);
     }
 
-    /// <summary>The peer as it was loaded, without its entries and snapshot data.</summary>
+    /// <summary>
+    /// The peer's data as it was loaded from storage, without the log entries and the snapshot contents.
+    /// </summary>
     public LoadedPeer Stored { get; }
 
     /// <summary>The in-memory copy of the durable log.</summary>
@@ -63,11 +67,13 @@ internal sealed class Activation
     public SnapshotPlanner Snapshots { get; }
 
     /// <summary>
-    /// Returns the last index up to which the stored log is known to match what the state has applied.
+    /// Returns the last index up to which the stored log is known to match the entries that the replicated state has
+    /// applied.
     /// </summary>
     /// <remarks>
-    /// The state can be ahead of the log if other peers committed an entry before the local write completed. The log
-    /// can then still have a tail that the write was going to replace, and that tail must not be treated as committed.
+    /// The state can be ahead of the stored log, because an entry can be committed and applied before the local write
+    /// completes. The stored log can then still end with conflicting entries that the write was going to replace. Those
+    /// entries must not be treated as committed.
     /// </remarks>
     private static long AppliedInLog(LoadedPeer loaded, long appliedIndex, AppliedTerms appliedTerms)
     {

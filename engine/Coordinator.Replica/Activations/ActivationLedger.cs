@@ -5,23 +5,23 @@ namespace Coordinator.Replica;
 
 internal enum Admission
 {
-    /// <summary>The message is from the most recently seen activation.</summary>
+    /// <summary>The message is from the sender's latest known activation.</summary>
     Same,
 
-    /// <summary>The message is from an activation that is newer than any seen before.</summary>
+    /// <summary>The message is from a newer activation of the sender than any seen before.</summary>
     Newer,
 
-    /// <summary>The message is from an activation that a newer one has fenced off.</summary>
+    /// <summary>The message is from an old activation of the sender, which a newer activation has replaced.</summary>
     Stale,
 
     /// <summary>
-    /// The sender has left the group, or its storage ID differs from the one in the replicated membership (rule 1).
+    /// The sender has left the group, or its storage ID differs from the one in the replicated membership (safety rule 1).
     /// </summary>
     Foreign,
 }
 
 /// <summary>
-/// Tracks the latest known activation of each peer (rule 5). A recorded epoch only increases, and messages from older
+/// Tracks the latest known activation of each peer (safety rule 5). A recorded epoch only increases, and messages from older
 /// activations are ignored.
 /// </summary>
 internal sealed class ActivationLedger
@@ -33,8 +33,9 @@ internal sealed class ActivationLedger
     public Admission Judge(Envelope envelope, GroupMembership membership)
     {
         PeerRecord? listed = membership.Find(envelope.From);
-        // A peer that a later entry adds is unknown until that entry is applied. An unlisted ID below the next peer ID
-        // has left the group. That peer may not know it, and would request votes forever.
+        // The sender may be missing from the membership because the entry that adds it has not been applied yet, so
+        // accept IDs at or above NextPeerId. A missing sender with a lower ID has left the group. Reject it, because it
+        // may not know that it was removed and would request votes forever.
         if (listed is null ? envelope.From < membership.NextPeerId : listed.Value.StorageId != envelope.StorageId)
             return Admission.Foreign;
         long known = EpochOf(envelope.From);

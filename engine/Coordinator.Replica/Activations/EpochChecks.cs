@@ -1,9 +1,13 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Verifies on the primary database that this activation still owns its row (rule 6). The check runs for reads,
-/// periodically, and when another peer addresses a later activation. At most one check is in flight.
+/// Verifies in the primary database that this activation still owns the peer's row, which means that no newer
+/// activation has raised the epoch (safety rule 6).
 /// </summary>
+/// <remarks>
+/// The check runs for linearizable reads, periodically, and when a message is addressed to a later activation of this
+/// peer. At most one check is in flight.
+/// </remarks>
 internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 {
     private readonly EpochGate _gate = new();
@@ -11,12 +15,15 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     private bool _isDue;
 
     /// <summary>
-    /// The latest epoch of this peer that another peer has seen. The next field holds its value when the read began.
+    /// The highest epoch of this peer that another peer has used to address it. <c>_successorAsked</c> holds the value
+    /// that this field had when the last epoch check began.
     /// </summary>
     private long _successorEpoch;
     private long _successorAsked;
 
-    /// <summary>The start time of the read or write that last confirmed the epoch.</summary>
+    /// <summary>
+    /// The start time of the last database read or write that confirmed that this activation's epoch is current.
+    /// </summary>
     public long ConfirmedUs => _gate.ConfirmedUs;
 
     /// <summary>Whether nothing is waiting for an epoch check, and no check is due or in flight.</summary>
@@ -24,7 +31,10 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
 
     public bool HasHeardOfSuccessor => _successorEpoch > replica.Stored.Epoch;
 
-    /// <summary>The highest epoch that the last read was expected to find.</summary>
+    /// <summary>
+    /// The highest epoch that the last check expected to find in the peer's row. This is the epoch of this activation,
+    /// or a later epoch that another peer had reported.
+    /// </summary>
     public long ExpectedEpoch => Math.Max(replica.Stored.Epoch, _successorAsked);
 
     /// <summary>Resets the checks after this replica was reactivated.</summary>
@@ -35,7 +45,8 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     }
 
     /// <summary>
-    /// Schedules a check after a quiesced period, during which the activation may have been fenced off unnoticed.
+    /// Schedules an epoch check when the group resumes from being idle. A newer activation may have taken over the peer
+    /// unnoticed in the meantime.
     /// </summary>
     public void Resume()
     {
@@ -43,16 +54,25 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
         _isDue = true;
     }
 
-    /// <summary>Defers a response until the epoch is confirmed.</summary>
+    /// <summary>
+    /// Delays a heartbeat response until the database confirms that this activation still owns the peer.
+    /// </summary>
     public void HoldBack(Envelope answer) => _gate.Add(new GatedItem(answer, null));
 
-    /// <summary>Defers this replica's own confirmation of a read round until the epoch is confirmed.</summary>
+    /// <summary>
+    /// Delays the leader's own confirmation of a ReadIndex round until the database confirms that this activation still
+    /// owns the peer.
+    /// </summary>
     public void HoldBack(ReadRound round) => _gate.Add(new GatedItem(null, round));
 
     /// <summary>
-    /// Records that another peer addressed a later activation of this peer. Either this activation is fenced off or its
-    /// database was rolled back, and the row shows which. Messages for the later activation must not reach this log.
+    /// Records that another peer sent a message addressed to a later activation of this peer, and schedules an epoch
+    /// check.
     /// </summary>
+    /// <remarks>
+    /// Either a newer activation has taken over, or this peer's database was rolled back. The peer's row in the
+    /// database shows which. Messages for the later activation must not reach this activation's log.
+    /// </remarks>
     public void HeardOfSuccessor(long epoch)
     {
         _isDue |= epoch > _successorEpoch;

@@ -1,11 +1,12 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Holds items until this activation has confirmed on the primary database that it still owns its row (rule 6).
+/// Delays confirmations of linearizable reads until this activation has verified in the primary database that it still
+/// owns the peer's row (safety rule 6).
 /// </summary>
 /// <remarks>
-/// An item is released only by a read or fenced write that began after the item was added. Otherwise, two stale
-/// activations could confirm each other and serve an old value as linearizable.
+/// A confirmation is released only by a database read or epoch-checked write that began after the confirmation was
+/// queued. Otherwise, two stale activations could confirm each other and serve an old value as linearizable.
 /// </remarks>
 internal sealed class EpochGate
 {
@@ -21,7 +22,9 @@ internal sealed class EpochGate
 
     public bool IsEmpty => _items.Count == 0;
 
-    /// <summary>The start time of the read or write that last confirmed the epoch.</summary>
+    /// <summary>
+    /// The start time of the last database read or write that confirmed that this activation's epoch is current.
+    /// </summary>
     public long ConfirmedUs { get; private set; }
 
     private long _readBegunUs;
@@ -36,14 +39,15 @@ internal sealed class EpochGate
     }
 
     /// <summary>
-    /// Resumes after a period without storage requests, so that the period does not count as storage being
-    /// unresponsive.
+    /// Resets <see cref="ConfirmedUs"/> after an idle period without database requests, so that the idle time is not
+    /// mistaken for an unresponsive database.
     /// </summary>
     public void Resume(long nowUs) => ConfirmedUs = nowUs;
 
     public void Add(GatedItem item)
     {
-        // Dropping the oldest item is equivalent to losing a message, and its read round is retried.
+        // If the queue is full, drop the oldest confirmation. This is safe, because it has the same effect as a lost
+        // message and the ReadIndex round is retried.
         if (_items.Count == ItemsMax)
         {
             _items.Dequeue();
@@ -87,5 +91,8 @@ internal sealed class EpochGate
     }
 }
 
-/// <summary>Either a heartbeat response for a ReadIndex round, or the leader's own confirmation of a round.</summary>
+/// <summary>
+/// A confirmation of a ReadIndex round that waits for an epoch check. It is either a follower's heartbeat response or
+/// the leader's own confirmation.
+/// </summary>
 internal readonly record struct GatedItem(Envelope? Answer, ReadRound? Round);

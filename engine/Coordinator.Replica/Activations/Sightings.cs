@@ -5,10 +5,12 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Records how far each other peer's storage has advanced, as reported in that peer's messages. The record is persisted
-/// with this peer's own state.
+/// Records the highest epoch and write sequence number that each other peer has reported in its messages. A peer later
+/// asks for these values to detect a rollback of its database. They are persisted with this peer's own state.
 /// </summary>
-/// <remarks>A mark only increases, even if an activation on older storage reports a lower value.</remarks>
+/// <remarks>
+/// The recorded values never decrease, even if a peer that runs on rolled-back storage reports lower ones.
+/// </remarks>
 internal sealed class Sightings
 {
     private const int PeersMax = 64;
@@ -41,7 +43,8 @@ internal sealed class Sightings
     }
 
     /// <summary>
-    /// Removes the peers that have left the group. They make no further promises, and their IDs are never reused.
+    /// Removes the records of peers that have left the group. Those peers no longer vote or acknowledge entries, and
+    /// their IDs are never reused.
     /// </summary>
     public void Keep(GroupMembership membership)
     {
@@ -50,7 +53,8 @@ internal sealed class Sightings
     }
 
     /// <summary>
-    /// Returns the marks to persist with the next write, or <see langword="null"/> if nothing has changed.
+    /// Returns the recorded storage positions of all other peers, to be persisted with the next write. Returns
+    /// <see langword="null"/> if nothing has changed.
     /// </summary>
     public IReadOnlyList<PeerSighting>? TakeUnstored()
     {
@@ -60,7 +64,10 @@ internal sealed class Sightings
         return [.. _marks.Select(mark => new PeerSighting(mark.Key, mark.Value))];
     }
 
-    /// <summary>Marks the record as unpersisted again after a write with an unknown outcome.</summary>
+    /// <summary>
+    /// Marks the recorded storage positions as not yet persisted, because the write that contained them has an unknown
+    /// outcome.
+    /// </summary>
     public void StoreAgain(long nowUs)
     {
         if (_marks.Count > 0)

@@ -5,13 +5,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Checks that an activation's storage was not rolled back (rule 4), by comparing it with the durability marker and
-/// with what the other voters have seen.
+/// Checks that an activation's storage was not rolled back (safety rule 4), by comparing it with the durability marker
+/// and with the writes that the other voters have seen.
 /// </summary>
 /// <remarks>
-/// The comparison ends only when no peer that may have counted one of this peer's promises can know of a later write.
-/// That is the case when all other voters have responded. It is also the case when the marker vouches for the storage,
-/// an election timeout has passed, and the responders and this peer form a majority.
+/// The check must not end while a peer that may have counted a vote or acknowledgment from this peer could still report
+/// a later write. It therefore ends when all other voters have responded. It can end earlier if three conditions hold:
+/// the durability marker matches the storage, an election timeout has passed, and the responders form a majority
+/// together with this peer.
 /// </remarks>
 internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageEvidence evidence, ReplicaOptions options, long nowUs)
 {
@@ -23,7 +24,10 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     /// <summary>The voters that have not responded yet. The list is empty while the voters are unknown.</summary>
     public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_answered.Contains(peer))];
 
-    /// <summary>Adopts the voters from the local state, or from a peer that has applied more entries.</summary>
+    /// <summary>
+    /// Updates the set of voters to ask, if the given membership is more recent than the known one. The membership
+    /// comes from the local state or from another peer's response.
+    /// </summary>
     public void Learn(long appliedIndex, IReadOnlyList<PeerId> voters, IReadOnlyList<PeerId> outgoing)
     {
         if (appliedIndex <= _votersIndex)
@@ -32,11 +36,13 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
         _voters = new JointConfig(MajorityConfig.Create([.. voters]), MajorityConfig.Create([.. outgoing]));
     }
 
-    /// <summary>Records another peer's response.</summary>
-    /// <param name="promised">The sequence number of the last promised write that this peer has stored.</param>
-    /// <returns>
-    /// A description of the rollback that the response reveals, or <see langword="null"/> if there is none.
-    /// </returns>
+    /// <summary>
+    /// Records another peer's response and checks it for evidence that this peer's database was rolled back.
+    /// </summary>
+    /// <param name="promised">
+    /// The sequence number of the last stored write on which a vote or acknowledgment of this peer depends.
+    /// </param>
+    /// <returns>A description of the rollback, or <see langword="null"/> if the response reveals none.</returns>
     public string? Answered(PeerId from, StorageAnswer answer, long promised)
     {
         _answered.Add(from);
@@ -50,8 +56,8 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     {
         if (!evidence.AsksOthers)
             return true;
-        // Storage without a membership belongs to a new peer, or was rolled back to when the peer was new. Any peer
-        // that contacts it knows more.
+        // If the storage contains no membership, this peer is either new or was rolled back to when it was new. Wait
+        // until another peer makes contact and reports the voters.
         if (!KnowsVoters)
             return false;
         if (Missing.Count == 0)
@@ -60,7 +66,10 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
             && _voters.VoteResult(peer => peer == self || _answered.Contains(peer)) == VoteResult.Won;
     }
 
-    /// <summary>Returns the peers to query now. Each peer is queried periodically until it responds.</summary>
+    /// <summary>
+    /// Returns the voters that should be asked now which writes of this peer they have seen. Each voter is asked
+    /// periodically until it responds.
+    /// </summary>
     public List<PeerId> ToAsk(long atUs)
     {
         List<PeerId> peers = !evidence.AsksOthers ? [] : [.. Missing.Where(peer => MayAsk(peer, atUs))];
@@ -69,10 +78,10 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     }
 
     /// <summary>
-    /// Records a message from a peer. Even a non-voter is worth querying, because it is alive and may know a later
-    /// membership.
+    /// Records that a message arrived from a peer, and returns whether to ask that peer now which writes of this peer
+    /// it has seen.
     /// </summary>
-    /// <returns>Whether to query the peer now.</returns>
+    /// <remarks>Even a non-voter is worth asking, because it is reachable and may know a later membership.</remarks>
     public bool Heard(PeerId peer, long atUs)
     {
         if (!evidence.AsksOthers || _answered.Contains(peer) || !MayAsk(peer, atUs))

@@ -4,13 +4,13 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Detects storage that was rolled back (rule 4). Each replica records the progress of the other peers' storage, and
-/// verifies its own storage before it participates.
+/// Detects that a peer's database was rolled back (safety rule 4). Each replica records the latest writes that the
+/// other peers report, and asks them about its own writes before it takes part in Raft.
 /// </summary>
 /// <remarks>
-/// A new activation does not vote or acknowledge until the comparison is complete and its epoch is in the durability
-/// marker. It responds to queries about other peers' storage at any time, so that peers that start together do not wait
-/// for each other.
+/// A new activation does not vote or acknowledge entries until this check is complete and its epoch is recorded in the
+/// durability marker. It responds to the queries of other peers at any time, so that peers that start together do not
+/// wait for each other.
 /// </remarks>
 internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, EpochChecks epochs)
 {
@@ -19,30 +19,34 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
     private readonly WitnessRecord _record = new();
 
     /// <summary>
-    /// Messages received before the replica participates. They are buffered so that an election that starts in the
-    /// meantime is not missed.
+    /// The Raft messages that arrived while this replica was still checking its storage for a rollback. They are
+    /// buffered so that the replica does not miss an election that starts during the check.
     /// </summary>
     private List<Envelope> _held = [];
     private StorageComparison? _comparison;
 
-    /// <summary>The reason why the storage is outdated, held until it is reported to the host.</summary>
+    /// <summary>
+    /// The description of a detected storage rollback. It is kept here until it is reported to the host.
+    /// </summary>
     private string? _alarm;
 
     /// <summary>Whether the storage was found to have been rolled back.</summary>
     public bool IsOutdated { get; private set; }
 
-    /// <summary>The progress of the other peers' storage that this replica has seen.</summary>
+    /// <summary>The latest epoch and write sequence number that this replica has seen from each other peer.</summary>
     public Sightings Sightings { get; } = new();
 
     /// <summary>
-    /// Whether all sightings of other peers are persisted and all of this peer's promises are in the durability marker.
+    /// Whether the rollback check has no pending work. This requires that the storage positions seen from other peers
+    /// are persisted, and that this peer's own latest position is recorded in the durability marker.
     /// </summary>
     public bool IsIdle => Sightings.UnstoredSinceUs is null && !epochs.HasHeardOfSuccessor && !_record.IsOnWay
         && (_comparison is null || _record.Recorded == Mark());
 
     /// <summary>
-    /// Whether this replica can report on other peers' storage. A stopped replica leaves that to its successor, and a
-    /// replica with damaged rows has lost its sightings.
+    /// Whether this replica can respond to queries about which writes of other peers it has seen. A stopped replica
+    /// cannot, because a later activation responds instead. A replica with damaged rows cannot, because it has lost
+    /// those records.
     /// </summary>
     public bool IsWitness => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
@@ -52,10 +56,13 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         _comparison = new StorageComparison(replica.Key.Peer, replica.Stored, evidence, replica.Options, replica.NowUs);
     }
 
-    /// <summary>Advances the comparison. Called once per turn until the replica participates.</summary>
+    /// <summary>
+    /// Performs the next step of the check that this peer's storage was not rolled back. Called once per replica turn
+    /// until the replica takes part in Raft.
+    /// </summary>
     /// <returns>
-    /// A description of what the replica is waiting for, or <see langword="null"/> if the comparison is complete and
-    /// the durability marker is being updated.
+    /// A description of what the replica is waiting for, or <see langword="null"/> if the check is complete and the
+    /// durability marker is being updated.
     /// </returns>
     public string? Compare()
     {
@@ -65,8 +72,8 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
             Ask(peer);
         epochs.AskForSuccessor();
         epochs.BeginRead();
-        // If a later activation was reported, read the row first. Either this activation is fenced off or the row is
-        // outdated.
+        // If another peer has reported a later activation of this peer, wait until the epoch has been read from the
+        // database. Either that activation has taken over, or the database was rolled back.
         if (epochs.HasHeardOfSuccessor || !_comparison.IsOver(replica.NowUs))
         {
             return _comparison.Missing.Count == 0
@@ -85,12 +92,15 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         IsOutdated = true;
     }
 
-    /// <summary>Records that a mark is now persisted in the durability marker.</summary>
+    /// <summary>
+    /// Records that the given storage position (epoch and write sequence number) has been written to the durability
+    /// marker.
+    /// </summary>
     public void Recorded(StorageMark mark) => _record.Arrived(mark);
 
     /// <summary>
-    /// Updates the durability marker in the background, once per activation and at the configured interval while the
-    /// peer makes promises.
+    /// Requests a background update of the durability marker if one is due. The marker is updated once per activation,
+    /// and then at the configured interval while the peer stores new votes or entries.
     /// </summary>
     public void Record()
     {
@@ -105,7 +115,9 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
             Record(mark);
     }
 
-    /// <summary>Removes and returns the messages that arrived during the storage comparison.</summary>
+    /// <summary>
+    /// Removes and returns the Raft messages that were buffered while this replica checked its storage for a rollback.
+    /// </summary>
     public List<Envelope> TakeHeld()
     {
         List<Envelope> held = _held;
@@ -113,11 +125,17 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         return held;
     }
 
-    /// <summary>Records the progress of the sender's storage, and handles messages that concern only storage.</summary>
+    /// <summary>
+    /// Records the storage position that the sender of a message reports, and handles the messages that belong to the
+    /// rollback check. While that check runs, other messages are buffered.
+    /// </summary>
     /// <param name="verdict">
-    /// A description of the local rollback that the message reveals, or <see langword="null"/> if there is none.
+    /// A description of the rollback of this peer's storage that the message reveals, or <see langword="null"/> if
+    /// there is none.
     /// </param>
-    /// <returns>Whether the message needs no further processing now.</returns>
+    /// <returns>
+    /// <see langword="true"/> if the message was handled or buffered and must not be passed to Raft now.
+    /// </returns>
     public bool Takes(Envelope envelope, Admission admission, out string? verdict)
     {
         verdict = null;

@@ -3,15 +3,18 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks what the durability marker has recorded about this peer's storage (rule 4) and what remains to be written. At
-/// most one write is in flight, and a rollback verdict stays pending until a write includes it.
+/// Tracks which storage position of this peer the durability marker contains, and whether the marker needs an update
+/// (safety rule 4). At most one marker write is in flight. A detected rollback stays pending until a marker write
+/// includes it.
 /// </summary>
 internal sealed class WitnessRecord
 {
     private long _sentUs;
     private string? _verdict;
 
-    /// <summary>The mark that is persisted in the durability marker.</summary>
+    /// <summary>
+    /// The storage position (epoch and write sequence number) that the durability marker currently contains.
+    /// </summary>
     public StorageMark Recorded { get; private set; }
 
     public bool IsOnWay { get; private set; }
@@ -26,17 +29,19 @@ internal sealed class WitnessRecord
         Recorded = mark;
     }
 
-    /// <summary>Records the verdict that the storage was rolled back.</summary>
+    /// <summary>
+    /// Records that the storage was rolled back, so that the next write of the durability marker includes the reason.
+    /// </summary>
     public void Judge(string why) => _verdict = why;
 
     /// <summary>
-    /// Returns whether the marker needs an update. A new activation is recorded immediately, and its promises are
-    /// recorded at most once per interval.
+    /// Returns whether the durability marker needs an update. A new epoch is recorded immediately. A new write sequence
+    /// number is recorded at most once per <paramref name="intervalUs"/>.
     /// </summary>
     public bool IsDue(StorageMark mark, long intervalUs, long nowUs) => mark.Epoch != Recorded.Epoch
         || (mark.WriteSeq != Recorded.WriteSeq && nowUs - _sentUs >= intervalUs);
 
-    /// <summary>Starts a marker update.</summary>
+    /// <summary>Starts an update of the durability marker.</summary>
     /// <returns>The record to write, or <see langword="null"/> if another write is still in flight.</returns>
     public StorageWitness? TrySend(StorageMark mark, DatabaseMoment moment, long nowUs)
     {

@@ -3,12 +3,12 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Records the terms of the applied entries by the index at which each term began. Every reported term is that of a
-/// committed entry, and the oldest terms are eventually forgotten.
+/// Remembers the Raft term of recently applied entries, by storing the first index of each term. The oldest terms are
+/// eventually discarded.
 /// </summary>
 /// <remarks>
-/// The log cannot provide this information. The state outlives activations, and a later activation's log can contain an
-/// obsolete entry at an index that was applied long ago.
+/// The log cannot provide this information. The replicated state outlives activations, and the log that a later
+/// activation loads can contain an obsolete entry at an index that was applied long ago.
 /// </remarks>
 internal sealed class AppliedTerms
 {
@@ -16,7 +16,7 @@ internal sealed class AppliedTerms
 
     private readonly List<(long From, Term Term)> _runs = [];
 
-    /// <summary>Restarts the record from the index and term of a snapshot.</summary>
+    /// <summary>Discards all recorded terms and starts again from the index and term of a snapshot.</summary>
     public void Reset(long index, Term term)
     {
         _runs.Clear();

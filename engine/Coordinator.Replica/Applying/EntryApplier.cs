@@ -6,8 +6,8 @@ namespace Coordinator.Replica;
 
 /// <summary>Advances the replicated state by applying committed entries or installing a snapshot.</summary>
 /// <remarks>
-/// Each entry is applied once, even if a later activation delivers it again. Between turns, Raft's configuration equals
-/// the state's membership unless a snapshot is being installed.
+/// Each entry is applied once, even if a later activation delivers it again. Between replica turns, Raft's
+/// configuration equals the membership in the replicated state, unless a snapshot is being installed.
 /// </remarks>
 internal sealed class EntryApplier(
     ReplicaContext replica, ReplicaService service, StorageHistoryCheck history, StateComparison comparison, Quiescence quiescence,
@@ -20,7 +20,9 @@ internal sealed class EntryApplier(
     /// <summary>The index of the last locally applied entry that changed the membership.</summary>
     public long MembershipIndex { get; private set; }
 
-    /// <summary>An observer for invariant checks.</summary>
+    /// <summary>
+    /// An optional callback that is invoked for each applied entry, so that tests can check invariants.
+    /// </summary>
     public AppliedHook? Hook { get; set; }
 
     public void Apply(Message committed)
@@ -40,8 +42,8 @@ internal sealed class EntryApplier(
     {
         if (StopsAt(snapshot.Data))
             return false;
-        // The snapshot identifies its own group, but the peer's database decides which group the peer belongs to (rule
-        // 1).
+        // Reject a snapshot of another cluster or group. Only the peer's own database determines which group the peer
+        // belongs to (safety rule 1).
         GroupMembership own = replica.State.Membership;
         GroupMembership theirs = CoordinationState.ReadMembership(snapshot.Data);
         if (theirs.ClusterId == own.ClusterId && theirs.Group == own.Group)
@@ -50,7 +52,10 @@ internal sealed class EntryApplier(
         return false;
     }
 
-    /// <summary>Loads a snapshot after it has become the current snapshot in storage.</summary>
+    /// <summary>
+    /// Replaces the replicated state with a snapshot from the leader, after storage has committed that snapshot. The
+    /// state is kept if it is already at or beyond the snapshot.
+    /// </summary>
     public void Installed(PreparedSnapshot stored)
     {
         replica.Effects.SnapshotInForce = stored.Pointer;
@@ -61,7 +66,8 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>
-    /// Replaces the state. Pending commands fail, because the results of the skipped entries are unknown.
+    /// Replaces the replicated state with one that was loaded from a snapshot. Pending commands fail, because the
+    /// results of the entries that the snapshot skips are unknown.
     /// </summary>
     public void Replace(CoordinationState state)
     {
@@ -81,9 +87,12 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>
-    /// Handles a membership change caused by an entry, a snapshot or an activation. A peer that is not listed has left
-    /// or has not joined yet.
+    /// Handles a membership change that came from an entry, a snapshot or a new activation. Quarantines this peer if
+    /// the membership lists it with a different storage ID.
     /// </summary>
+    /// <remarks>
+    /// It is not an error if the membership does not list this peer, because the peer may have left or not joined yet.
+    /// </remarks>
     public void MembershipChanged()
     {
         history.Sightings.Keep(replica.State.Membership);
@@ -107,8 +116,8 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>
-    /// Whether entries are being applied. During the storage comparison, the replica applies the entries that are
-    /// stored as committed.
+    /// Whether the replica applies committed entries. It does so while it is running, and also while it checks its
+    /// storage for a rollback, when it applies only the entries that are stored as committed.
     /// </summary>
     private bool IsApplying => replica.Service is ServiceState.Running or ServiceState.Comparing;
 
@@ -133,7 +142,8 @@ internal sealed class EntryApplier(
         ApplyResult result = entry.Type == EntryType.Normal ? ApplyCommand(entry, command, ticket) : ApplyPeerChange(entry);
         Terms.Applied(entry.Index, entry.Term);
         replica.Activation.Snapshots.Applied(entry);
-        // Take a snapshot, so that the next start finds the new level in storage and upgrades the database schema.
+        // After a feature level upgrade, request a snapshot. The next start then finds the new level in storage and
+        // upgrades the database schema.
         if (command?.RaiseFeatureLevel is not null)
             replica.Activation.Snapshots.AskFor();
         Hook?.Invoke(entry, result, _applied);
@@ -156,8 +166,8 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>
-    /// Applies a membership change. The state computes the new membership from the log alone, and Raft's configuration
-    /// follows it.
+    /// Applies a membership change entry. The replicated state computes the new membership from the log alone, and
+    /// Raft's configuration is then updated to match.
     /// </summary>
     private ApplyResult ApplyPeerChange(in Entry entry)
     {

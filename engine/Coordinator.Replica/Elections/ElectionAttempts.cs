@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Adjusts when this replica starts an election, compared with Raft's own timeout. It can start one immediately, retry
-/// early or wait longer.
+/// Overrides Raft's election timing for this replica. It can start an election immediately, retry a pre-vote early, or
+/// postpone elections in favor of another replica.
 /// </summary>
 internal sealed class ElectionAttempts(ReplicaContext replica)
 {
@@ -14,10 +14,16 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     private long _leftUntilUs;
     private int _ticksAsking;
 
-    /// <summary>Whether an election was requested during the storage comparison and is still pending.</summary>
+    /// <summary>
+    /// Whether an election was requested while the replica was checking its storage for a rollback, and has not been
+    /// started yet.
+    /// </summary>
     public bool IsPutOff { get; private set; }
 
-    /// <summary>Starts an election now if this replica is participating.</summary>
+    /// <summary>
+    /// Starts an election now if this replica is running. If the replica is still checking its storage for a rollback,
+    /// the election is postponed.
+    /// </summary>
     public void Campaign()
     {
         _leftUntilUs = 0;
@@ -27,12 +33,14 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     }
 
     /// <summary>
-    /// Lets another replica start the election for the given time. This replica still votes, but campaigns only on
-    /// request.
+    /// Suspends this replica's election timer for the given time, so that another replica can start the election. This
+    /// replica still votes, but starts an election only if it is explicitly asked to.
     /// </summary>
     public void Leave(long forUs) => _leftUntilUs = replica.NowUs + forUs;
 
-    /// <summary>Ticks Raft, unless the election is currently left to another replica.</summary>
+    /// <summary>
+    /// Advances Raft by one tick, unless this replica is waiting for another replica to start the election.
+    /// </summary>
     public void Tick()
     {
         if (!IsLeft())
@@ -41,8 +49,8 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     }
 
     /// <summary>
-    /// Returns whether the election is still left to another replica. Without a leader, a tick only advances the
-    /// election timer, so it can be skipped.
+    /// Returns whether this replica is still waiting for another replica to start the election. Raft ticks can be
+    /// skipped during that time, because without a leader they only advance the election timer.
     /// </summary>
     private bool IsLeft()
     {
@@ -51,10 +59,11 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
         return _leftUntilUs != 0;
     }
 
-    /// <summary>
-    /// Repeats a pre-vote a few times before the next election timeout. Other peers reject a pre-vote while they trust
-    /// the leader, and they may have heard from it slightly later than this replica. Repeating a pre-vote is harmless.
-    /// </summary>
+    /// <summary>Repeats an unsuccessful pre-vote a few times without waiting for the next election timeout.</summary>
+    /// <remarks>
+    /// Other peers reject a pre-vote if they have recently heard from the leader, and they may have heard from it
+    /// slightly later than this replica. Repeating a pre-vote is harmless.
+    /// </remarks>
     private void AskAgain()
     {
         if (replica.Raft.State != RaftState.PreCandidate)

@@ -22,11 +22,14 @@ public sealed class InstanceTable
     private const int SummariesMax = 1_000;
     private const int NamesMax = 10;
 
-    /// <summary>The allowance for a report that is still in transit.</summary>
+    /// <summary>
+    /// The extra time that is added to an instance's report deadline to allow for network delay, in milliseconds.
+    /// </summary>
     private const int LateMs = 2_000;
 
     /// <summary>
-    /// The grace period that lets live instances report after this silo was paused, before they are considered dead.
+    /// The time for which an instance is kept after its report was first found to be overdue, in milliseconds. If this
+    /// silo was paused, live instances can report during this time and are not considered dead.
     /// </summary>
     private const int MissedMs = 1_500;
 
@@ -40,7 +43,7 @@ public sealed class InstanceTable
     private long _sinceMs;
     private long _sweptMs;
 
-    /// <summary>Records an instance's report and returns the response.</summary>
+    /// <summary>Records the status report of an application instance and returns the response to send to it.</summary>
     /// <param name="term">The current term of the local leader.</param>
     /// <param name="nowMs">The current time of a monotonic clock.</param>
     public InstanceReports Take(ReportInstance report, long term, long nowMs)
@@ -123,7 +126,8 @@ public sealed class InstanceTable
     {
         InstanceReports answer = new()
         {
-            // With many instances, this interval results in about 400 reports per second in total.
+            // The report interval grows with the number of instances, so that all instances together send about 400
+            // reports per second.
             NextMs = Math.Clamp(_instances.Count * 5 / 2, NextMsMin, NextMsMax),
             GatheredMs = nowMs - _sinceMs,
         };
@@ -151,7 +155,10 @@ public sealed class InstanceTable
 
         public long AtMs => atMs;
 
-        /// <summary>The time at which the failure was last reported to a silo, which then drops the rollout.</summary>
+        /// <summary>
+        /// The time at which this failure was last returned to a silo. The silo that receives the failure cancels the
+        /// failed rollout.
+        /// </summary>
         public long? ToldMs { get; set; }
     }
 }

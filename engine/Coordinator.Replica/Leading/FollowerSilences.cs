@@ -11,10 +11,14 @@ internal sealed class FollowerSilences(long baseUs)
 {
     private readonly Dictionary<PeerId, Watched> _followers = [];
 
-    /// <summary>Restarts the measurement when this replica becomes the leader.</summary>
+    /// <summary>
+    /// Discards the recorded response times of all followers. Called when this replica becomes the leader.
+    /// </summary>
     public void Reset() => _followers.Clear();
 
-    /// <summary>Checks one follower.</summary>
+    /// <summary>
+    /// Checks whether a follower has been unresponsive long enough for a warning, or has responded again after one.
+    /// </summary>
     /// <param name="heardUs">
     /// The time of the follower's last message, or <see langword="null"/> if it has sent none to this leader.
     /// </param>
@@ -34,7 +38,8 @@ internal sealed class FollowerSilences(long baseUs)
         long silentUs = nowUs - watched.SinceUs;
         if (silentUs < watched.ReportAfterUs)
             return null;
-        // If the loop itself was paused, report the whole period only once.
+        // Skip all warning thresholds that have already passed, so that a long pause of this process produces only one
+        // warning.
         while (watched.ReportAfterUs <= silentUs)
             watched.ReportAfterUs *= 2;
         return new ReplicaWarning.FollowerSilent(follower, silentUs);

@@ -1,9 +1,12 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Computes, for display, when the grace period of a restored group ends by the clock of the leader's silo. Small
-/// changes are suppressed, because every status change is sent to all silos.
+/// Computes the wall-clock time at which a restored group starts granting locks again, for display in the status.
 /// </summary>
+/// <remarks>
+/// The time is based on the clock of the leader's silo. Small changes are ignored, because every status change is sent
+/// to all silos.
+/// </remarks>
 internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
 {
     private const long AboutMs = 60_000;
@@ -11,7 +14,8 @@ internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
     private long _toldMs;
 
     /// <summary>
-    /// Returns the end of the grace period, or 0 if there is no grace period or another replica is the leader.
+    /// Returns the Unix time in milliseconds at which the grace period after a restore ends. Returns 0 if there is no
+    /// grace period or this replica is not the leader.
     /// </summary>
     public long ToUnixMs()
     {

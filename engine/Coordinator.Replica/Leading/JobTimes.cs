@@ -8,7 +8,7 @@ namespace Coordinator.Replica;
 /// </summary>
 /// <remarks>
 /// Applying the command reads no clock and only compares values from the log. A wrong clock can therefore delay a run,
-/// but cannot start it twice (rule 29).
+/// but cannot start it twice (safety rule 29).
 /// </remarks>
 internal static class JobTimes
 {

@@ -2,7 +2,7 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>The leader's source of timestamps (rules 10 and 11).</summary>
+/// <summary>The clock from which a leader takes the timestamps of log entries (safety rules 10 and 11).</summary>
 /// <remarks>
 /// Between any two readings, the clock advances by no more than real time, so log time can lag but never runs ahead. A
 /// process pause, a lost quorum or a stalled database stops the clock.
@@ -11,7 +11,9 @@ internal sealed class LeaderClock(long electionTimeoutUs)
 {
     private long _readAtUs;
 
-    /// <summary>The last known reading of any leader's clock, including this one, and that leader's term.</summary>
+    /// <summary>
+    /// The latest known clock reading of any leader, which can be this replica, together with that leader's term.
+    /// </summary>
     private (Term Term, long ValueUs) _known;
 
     public bool IsRunning { get; private set; }
@@ -29,12 +31,13 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     }
 
     /// <summary>
-    /// Returns the last known reading if a log whose last entry has <paramref name="lastTerm"/> can continue from it,
-    /// and otherwise 0.
+    /// Returns the latest known clock reading of a leader if that leader's term is <paramref name="lastTerm"/>.
+    /// Otherwise, returns 0.
     /// </summary>
     /// <remarks>
-    /// The clock of that term's leader was not behind any timestamp in such a log. A later leader may have missed the
-    /// reading, in which case its timestamps and the renewals that it accepted are lower.
+    /// It is safe to continue from a reading only if the local log ends in the term of the leader that took it. A
+    /// leader of a later term may never have received the reading and may have issued lower timestamps. Continuing from
+    /// the higher reading would then expire sessions too early.
     /// </remarks>
     public long KnownUs(Term lastTerm) => _known.Term == lastTerm ? _known.ValueUs : 0;
 
@@ -60,10 +63,13 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     }
 
     /// <summary>
-    /// Advances the clock by the full duration of a quiesced period. This shortens no lease, because nothing could
-    /// expire during that period. It must be called before the next timestamp is issued, or it would shorten the lease
-    /// that this timestamp starts.
+    /// Advances the clock by the full duration of the period in which the group was idle. This shortens no lease,
+    /// because a group becomes idle only when nothing can expire.
     /// </summary>
+    /// <remarks>
+    /// Call this method before the next timestamp is issued. Otherwise, the jump would shorten a lease that starts at
+    /// that timestamp.
+    /// </remarks>
     public void Resume(long nowUs)
     {
         ValueUs += Math.Max(0, nowUs - _readAtUs);

@@ -3,14 +3,17 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Produces operator warnings about conditions that a leader observes. Followers need none, because they respond to an
-/// unresponsive leader with an election.
+/// Produces operator warnings about late heartbeats and unresponsive followers. Only a leader produces these warnings,
+/// because a follower reacts to an unresponsive leader by starting an election.
 /// </summary>
 internal sealed class LeaderWarnings(ReplicaContext replica, HeardPeers peers)
 {
     private readonly FollowerSilences _silences = new(2 * replica.Options.ElectionTimeoutUs);
 
-    /// <summary>Restarts the measurement of unresponsive followers when the leader is elected or wakes.</summary>
+    /// <summary>
+    /// Restarts the detection of unresponsive followers. Called when this replica is elected or resumes after an idle
+    /// period.
+    /// </summary>
     public void Reset() => _silences.Reset();
 
     /// <summary>Checks for late heartbeats and unresponsive followers. Called once per tick.</summary>

@@ -6,8 +6,8 @@ namespace Coordinator.Replica;
 /// Transfers leadership to another voter, either on an operator's request or because the local storage cannot keep up.
 /// </summary>
 /// <remarks>
-/// Nothing is proposed during a transfer, and the leader waits up to an election timeout for the successor. Operator
-/// requests block writes for at most half of the time, no matter how often they are repeated.
+/// A transfer blocks new proposals for up to one election timeout. Operator requests are therefore rate-limited, so
+/// that repeated requests block writes for at most half of the time.
 /// </remarks>
 internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall stall)
 {

@@ -4,9 +4,12 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks log time between entries (rules 10 and 11). An idle leader writes no timestamps (rule 12), so each of its
-/// messages carries its clock reading, and the next leader continues from that reading.
+/// Tracks the current log time, which continues to advance between log entries (safety rules 10 and 11).
 /// </summary>
+/// <remarks>
+/// An idle leader writes no timestamps to the log (safety rule 12). Each of its messages therefore carries its clock
+/// reading, and the next leader continues from that reading.
+/// </remarks>
 internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 {
     private readonly LeaderClock _clock = new(replica.Options.ElectionTimeoutUs);
@@ -17,16 +20,16 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
     /// <summary>Whether this replica is the leader and its clock supplies the timestamps.</summary>
     public bool IsRunning => _clock.IsRunning;
 
-    /// <summary>On a leader, the next timestamp.</summary>
+    /// <summary>The timestamp for the next log entry, in microseconds. The value is valid only on a leader.</summary>
     public long StampUs => _clock.ValueUs;
 
     /// <summary>
-    /// The current log time for responses, which can be later than the last entry. A follower uses the last reading
-    /// from its leader.
+    /// The current log time to report in responses, which can be later than the timestamp of the last entry. A follower
+    /// uses the last clock reading that it received from its leader.
     /// </summary>
     public long NowUs => _clock.IsRunning ? _clock.ValueUs : _clock.KnownUs(replica.Raft.LastTerm);
 
-    /// <summary>Starts the clock when this replica becomes the leader.</summary>
+    /// <summary>Starts the log time clock when this replica becomes the leader.</summary>
     public void Start()
     {
         _appendTimes.Clear();
@@ -35,12 +38,12 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 
     public void Stop() => _clock.Stop();
 
-    /// <summary>Resumes the clock after the group was quiesced.</summary>
+    /// <summary>Resumes the log time clock after the group was idle, and adds the idle time to it.</summary>
     public void Resume() => _clock.Resume(replica.NowUs);
 
     /// <summary>
-    /// Advances the clock. This runs first at the end of a turn, so that the turn's messages and proposals carry the
-    /// current time.
+    /// Advances the leader's log time clock. This is the first step at the end of a replica turn, so that the messages
+    /// and proposals of that turn carry the current time.
     /// </summary>
     public void Advance()
     {
@@ -53,7 +56,9 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
 
     public void Appended(long index) => _appendTimes.Enqueue((index, replica.NowUs));
 
-    /// <summary>Returns the clock reading to send with a message, or 0 for none.</summary>
+    /// <summary>
+    /// Returns the leader's clock reading to include in a message, or 0 if the message should not carry one.
+    /// </summary>
     public long ToTellWith(Message message) => _clock.IsRunning && message.Term == _clock.Term && IsFromLeader(message.Type)
         ? _clock.ValueUs
         : 0;
@@ -72,12 +77,13 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         type is MessageType.App or MessageType.Heartbeat or MessageType.Snap or MessageType.TimeoutNow;
 
     /// <summary>
-    /// Returns the highest timestamp in the local log, including uncommitted entries and the snapshot (rule 10).
+    /// Returns the highest timestamp in the local log, including uncommitted entries and the snapshot (safety rule 10).
     /// </summary>
     /// <remarks>
-    /// Keep-alives have no timestamp but carry an as-of time, which can be the latest known time after all peers
-    /// restart. An as-of time counts only if it is in the last entry that carries a time. A keep-alive for an ended
-    /// session leaves no trace in the state, so a leader that applied it may have started at an earlier time.
+    /// A keep-alive entry has no timestamp, but carries the time at which it was proposed (<c>AsOfUs</c>). After all
+    /// peers restart, that can be the latest known time. It counts only if no later entry carries a time. The reason is
+    /// that a keep-alive for an ended session leaves no trace in the replicated state, so the leader that wrote the
+    /// later entry may have started its clock at an earlier time.
     /// </remarks>
     private long HighestStampUs()
     {

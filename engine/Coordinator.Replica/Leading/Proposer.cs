@@ -6,14 +6,17 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Collects the commands and keep-alives of a turn and proposes them when the turn ends. Pending keep-alives are always
-/// proposed before any timestamp that could expire their sessions (rule 11).
+/// Collects the commands and keep-alives of one replica turn and proposes them to Raft when the turn ends. Pending
+/// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
 /// </summary>
 internal sealed class Proposer(
     ReplicaContext replica, LogTime time, CommandAnswers answers, CommandChecks checks, LeadershipTransfer transfer,
     PeerChangeRequests peerChanges, FeatureLevelRaises raises)
 {
-    /// <summary>With the longest names, an entry with this many renewals is about half a megabyte.</summary>
+    /// <summary>
+    /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is
+    /// about half a megabyte.
+    /// </summary>
     private const int SharedRenewalsMax = 1_000;
 
     private readonly List<CommandTicket> _commands = [];
@@ -43,7 +46,8 @@ internal sealed class Proposer(
 
     public void Add(KeepAliveTicket ticket)
     {
-        // The batched entry carries no identities, so session ownership must be checked here.
+        // Keep-alives are combined into one log entry that carries no caller identities. Therefore, check here that the
+        // caller owns the session.
         if (replica.IsLeader && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
         {
             answers.Refuse(ticket, ErrorCode.PermissionDenied);
@@ -94,7 +98,9 @@ internal sealed class Proposer(
     private void ProposeCommandsAndTime()
     {
         bool endsSomething = replica.State.NextDueUs <= time.StampUs;
-        // An entry that expires the due item may already be in flight, but the next timestamp could expire more.
+        // An expiration is due, such as that of a session or lease. Propose a new timestamp for it only if no entry in
+        // flight has one that is late enough. Even then, keep-alives must precede any commands, whose timestamps could
+        // expire more sessions.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
         bool hurries = due || (endsSomething && _commands.Count > 0);
         CommandTicket[] shared = TakeSharedRenewals();
@@ -113,13 +119,15 @@ internal sealed class Proposer(
     }
 
     /// <summary>
-    /// Removes and returns the renewals that only extend their leases, because these can share one entry.
+    /// Removes the lease renewals that do nothing but extend a lease from the pending commands, and returns them. These
+    /// renewals can be combined into one log entry.
     /// </summary>
     private CommandTicket[] TakeSharedRenewals()
     {
         if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
             return [];
-        // Take only leading renewals, because a renewal must not overtake an earlier release or policy change.
+        // Take only the renewals at the front of the list, because a renewal must not overtake an earlier release or
+        // access policy change.
         CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(SharedRenewalsMax)];
         if (shared.Length < replica.Options.SharedRenewalsMin)
             return [];
@@ -127,10 +135,14 @@ internal sealed class Proposer(
         return shared;
     }
 
+    /// <summary>
+    /// Proposes one log entry that contains the pending session keep-alives and the given lease renewals.
+    /// </summary>
     /// <param name="renewed">
-    /// The leases that the timestamps of their own renewal entries could otherwise expire.
+    /// Renewals that also get their own entries. They are included here so that the timestamps of those entries do not
+    /// expire the leases first.
     /// </param>
-    /// <param name="shared">The renewals that this entry completes.</param>
+    /// <param name="shared">Renewals that get no entry of their own and are completed by this entry.</param>
     private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
     {
         var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
@@ -205,26 +217,26 @@ internal sealed class Proposer(
     });
 
     /// <summary>
-    /// Returns whether a command has priority under overload. Such a command either releases something that others wait
-    /// for, or renews something that its caller would otherwise lose.
+    /// Returns whether a command has priority when the leader is overloaded. Such a command either releases a resource
+    /// that other callers may be waiting for, or renews a lease that its caller would otherwise lose.
     /// </summary>
     private static bool MustGetThrough(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
         or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
         or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
         or Command.OperationOneofCase.RenewLease;
 
-    /// <summary>Returns whether the leader's starting time still has to be written to the log.</summary>
+    /// <summary>Returns whether this new leader still has to write its initial log time to the log.</summary>
     /// <remarks>
-    /// The leader continued from a clock reading that only the peers who heard the previous leader know. Unless the log
-    /// records it, that time is lost if a freshly restarted peer leads next. If that happened repeatedly, nothing would
-    /// ever expire.
+    /// The leader started its clock from a reading that exists only in the memory of the peers that heard the previous
+    /// leader. Unless the log records that time, it is lost if a freshly restarted peer becomes the next leader. If
+    /// that happened repeatedly, log time would not advance and nothing would ever expire.
     /// </remarks>
     private bool IsStartUnwritten() =>
         _proposedStampUs == 0 && replica.State.NextDueUs != long.MaxValue && time.StampUs > replica.State.LogTimeUs;
 
     /// <summary>
-    /// Proposes an entry that only advances log time, because something is due and no other entry carries the time
-    /// (rule 12).
+    /// Proposes an entry that only advances log time. This is needed when an expiration is due and no other command
+    /// carries a timestamp (safety rule 12).
     /// </summary>
     private void ProposeAdvanceTime()
     {

@@ -4,34 +4,46 @@ using Coordinator.Raft.Quorum;
 
 namespace Coordinator.Replica;
 
-/// <summary>The hash of a replica's state at a CheckState entry. An index of 0 means that there is none.</summary>
+/// <summary>
+/// The hash of a replica's state at the log index of a <c>CheckState</c> entry. An index of 0 means that no hash is
+/// available.
+/// </summary>
 internal readonly record struct CheckMarker(long Index, ulong Hash);
 
-/// <summary>Schedules the state comparisons between replicas and evaluates their results (rule 9).</summary>
+/// <summary>
+/// Schedules the comparisons of state hashes between replicas and evaluates their results (safety rule 9).
+/// </summary>
 /// <remarks>
-/// The marker describes this replica's own state when it applied the check entry. The marker is not replicated, and is
-/// discarded when the state is replaced.
+/// <see cref="Marker"/> holds the hash that this replica's own state had when it applied the last <c>CheckState</c>
+/// entry. That hash is not replicated, and is discarded when the state is replaced.
 /// </remarks>
 internal sealed class StateChecks(ReplicaOptions options)
 {
     /// <summary>
-    /// The byte budget per microsecond of interval. A comparison hashes more than a hundred times as many bytes per
-    /// microsecond.
+    /// Determines the minimum interval between state comparisons, which is one microsecond for this many bytes of
+    /// state. Hashing is more than a hundred times faster than that, so it takes less than 1% of the time.
     /// </summary>
     private const long BytesPerUs = 10;
 
     private long _lastIndex;
     private long _lastUs;
 
-    /// <summary>This replica's report for the group's leader.</summary>
+    /// <summary>
+    /// The supported feature level and the latest state hash that this replica reports to the group's leader.
+    /// </summary>
     public PeerReport Report { get; private set; } = new(options.SupportedLevel, 0, 0);
 
     public CheckMarker Marker => new(Report.CheckIndex, Report.CheckHash);
 
-    /// <summary>Whether no hash had a majority in the last comparison.</summary>
+    /// <summary>
+    /// Whether the voters disagreed in the last state comparison, so that no state hash had a majority.
+    /// </summary>
     public bool IsDisputed { get; private set; }
 
-    /// <summary>Discards the marker after the state was replaced, because it describes the old state.</summary>
+    /// <summary>
+    /// Discards this replica's state hash and restarts the comparison interval. Called after the replicated state was
+    /// replaced, because the hash describes the old state.
+    /// </summary>
     public void Reset(long appliedIndex, long nowUs)
     {
         Report = Report with { CheckIndex = 0, CheckHash = 0 };
@@ -40,28 +52,33 @@ internal sealed class StateChecks(ReplicaOptions options)
     }
 
     /// <summary>
-    /// Returns whether a comparison is due. Time alone never makes one due, so an idle group proposes nothing (rule
-    /// 12).
+    /// Returns whether a comparison of state hashes is due, which requires both enough new entries and enough elapsed
+    /// time. An idle group therefore proposes no comparisons (safety rule 12).
     /// </summary>
     /// <param name="bytes">
-    /// The number of bytes that a comparison hashes. The interval grows with it, so comparisons take at most 1% of the
-    /// time.
+    /// The number of bytes that a comparison hashes. The interval grows with this number, so that comparisons take at
+    /// most 1% of the time.
     /// </param>
     public bool IsDue(long appliedIndex, long nowUs, long bytes) =>
         appliedIndex - _lastIndex >= options.CheckEntries && nowUs - _lastUs >= Math.Max(options.CheckIntervalUs, bytes / BytesPerUs);
 
-    /// <summary>Returns whether <see cref="IsDue"/> is true now or will become true without further entries.</summary>
+    /// <summary>
+    /// Returns whether enough entries have been applied for the next state comparison, so that <see cref="IsDue"/>
+    /// depends only on elapsed time.
+    /// </summary>
     public bool WillBeDue(long appliedIndex) => appliedIndex - _lastIndex >= options.CheckEntries;
 
     /// <summary>
-    /// Determines the verified hash of the last check, which is the hash that a majority of voters reported (of both
-    /// halves in a joint configuration).
+    /// Determines the correct state hash for the last <c>CheckState</c> entry, which is the hash that a majority of the
+    /// voters reported. A joint configuration requires a majority of both voter sets.
     /// </summary>
     /// <remarks>
     /// The leader's own hash counts as one vote, so a leader with a corrupt state finds itself in the minority. Without
     /// a majority, no hash is verified and no replica is quarantined.
     /// </remarks>
-    /// <param name="markerOf">Returns the marker that a voter reported, including this replica.</param>
+    /// <param name="markerOf">
+    /// Returns the index and hash that a voter reported. It is also called for this replica.
+    /// </param>
     public CheckState Judge(JointConfig voters, Func<PeerId, CheckMarker> markerOf)
     {
         CheckMarker[] markers = [.. voters.Ids().Select(markerOf)];
@@ -74,7 +91,8 @@ internal sealed class StateChecks(ReplicaOptions options)
                 return new CheckState { VerifiedIndex = last, VerifiedHash = hash };
             }
         }
-        // Reports from less than a majority are inconclusive, because the other voters are late or down.
+        // No hash has a majority. This counts as a disagreement only if a majority has reported a hash. Otherwise, the
+        // remaining voters are just late or down.
         IsDisputed |= last != 0 && HasMajority(voters, peer => markerOf(peer).Index == last);
         return new CheckState();
     }

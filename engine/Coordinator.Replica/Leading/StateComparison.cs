@@ -6,33 +6,42 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Compares the replicas' states through hashes in the log (rule 9). The leader proposes a check, and each replica
+/// Compares the replicas' states through hashes in the log (safety rule 9). The leader proposes a check, and each replica
 /// verifies that its hash matches the majority's.
 /// </summary>
 internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {
     /// <summary>
-    /// The index of the last check that this replica proposed. No other check is proposed until that entry is applied.
+    /// The log index of the last <c>CheckState</c> entry that this replica proposed. No other state comparison is
+    /// proposed until that entry is applied.
     /// </summary>
     private long _proposedIndex;
 
     /// <summary>Whether this replica is the leader and no state hash had a majority.</summary>
     public bool IsDisputed => replica.IsLeader && checks.IsDisputed;
 
-    /// <summary>Whether a comparison is due now or will be after some time.</summary>
+    /// <summary>
+    /// Whether a comparison of state hashes is due now, or will become due without any further log entries.
+    /// </summary>
     public bool IsPending => IsKnownToAll && checks.WillBeDue(replica.State.AppliedIndex);
 
-    /// <summary>Resets the pending check when this replica becomes the leader.</summary>
+    /// <summary>
+    /// Forgets the <c>CheckState</c> entry that this replica last proposed. Called when the replica becomes the leader.
+    /// </summary>
     public void BeginAnew() => _proposedIndex = 0;
 
-    /// <summary>Resets the checks after the state was replaced.</summary>
+    /// <summary>
+    /// Discards this replica's state hash and restarts the comparison interval. Called after the replicated state was
+    /// replaced.
+    /// </summary>
     public void Reset() => checks.Reset(replica.State.AppliedIndex, replica.NowUs);
 
     public void ProposeIfDue()
     {
         RawNode raft = replica.Raft;
         CoordinationState state = replica.State;
-        // A previous leader's check may still be in the log until all entries before the current term are applied.
+        // Wait until the entries of earlier terms are applied, because they may include a `CheckState` entry from a
+        // previous leader.
         bool isSettled = raft.IsLeader && raft.CommittedInCurrentTerm && state.AppliedIndex >= raft.CommitIndex;
         if (!isSettled || _proposedIndex > state.AppliedIndex)
             return;
@@ -40,10 +49,10 @@ internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, 
             Propose(new Command { CheckState = Judge() });
     }
 
-    /// <summary>Processes an applied check.</summary>
-    /// <returns>
-    /// A description of how this replica's state differs from the majority's, or <see langword="null"/> if it does not.
-    /// </returns>
+    /// <summary>
+    /// Compares this replica's state hash with the majority's hash in a <c>CheckState</c> entry that was just applied.
+    /// </summary>
+    /// <returns>A description of the mismatch, or <see langword="null"/> if there is none.</returns>
     public string? Applied(CheckState check, long index)
     {
         if (!IsKnownToAll)

@@ -4,11 +4,13 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Replica;
 
-/// <summary>Handles upgrade confirmations on the group's leader.</summary>
+/// <summary>
+/// Handles requests to raise the group's feature level, which an operator sends to confirm an upgrade. This class runs
+/// on the leader.
+/// </summary>
 /// <remarks>
-/// Only an operator's confirmation raises the feature level. Until then, every silo can be downgraded to the previous
-/// version. A member that does not support the new level would stop, so the leader first checks every member's report
-/// (rule 25).
+/// Until the level is raised, every silo can be downgraded to the previous version. A member that does not support the
+/// new level would stop, so the leader first checks the level that each member reports (safety rule 25).
 /// </remarks>
 internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peers, CommandAnswers answers)
 {
@@ -20,7 +22,8 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     public void Propose()
     {
-        // A new leader hears from all live members within one or two heartbeats, so wait for them.
+        // If a member has not responded recently, delay the decision by up to an election timeout. This leader may be
+        // new, and hears from all live members within one or two heartbeats.
         if (_tickets.Count == 0
             || (MemberWhere(peer => !peers.AnswersNow(peer)) is not null && replica.NowUs < AskedUs(_tickets[0]) + replica.Options.ElectionTimeoutUs))
         {
@@ -49,7 +52,7 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
     }
 
     /// <summary>
-    /// Returns the highest level that all members support, or 0 if a member has not reported its level.
+    /// Returns the highest feature level that all members support, or 0 if a member has not reported its level.
     /// </summary>
     public int LevelOfAll()
     {
@@ -63,7 +66,8 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     private string? RefusalOf(int level)
     {
-        // A member that is down could restart with a different version.
+        // Reject the feature level upgrade if a member is not responding, because that member could restart with an
+        // older version.
         if (MemberWhere(peer => !peers.AnswersNow(peer) || peers.ReportOf(peer) is null) is { } silent)
             return $"{NameOf(silent)} is not responding, so its supported feature level is unknown.";
         return MemberWhere(peer => peers.ReportOf(peer)!.SupportedLevel < level) is { } behind
@@ -75,8 +79,8 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         replica.State.Membership.Find(peer)?.Silo is { Length: > 0 } silo ? $"Peer {peer} ({silo})" : $"Peer {peer}";
 
     /// <summary>
-    /// Returns whether a membership change is pending. In that case, the supported level of a joining peer has not been
-    /// checked.
+    /// Returns whether a membership change is in the log but not yet applied. The feature level must not be raised
+    /// then, because a joining peer may not support the new level.
     /// </summary>
     private bool IsMembershipChanging() => replica.UnappliedEntries().Any(entry => entry.Type != EntryType.Normal);
 
@@ -91,6 +95,8 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         return null;
     }
 
-    /// <summary>Returns all members, including learners and both halves of a joint configuration.</summary>
+    /// <summary>
+    /// Returns all members of the group, including learners and the old and new voters of a joint configuration.
+    /// </summary>
     private IEnumerable<PeerId> Members() => Memberships.Lists(replica.State.Membership.ConfState).SelectMany(list => list);
 }

@@ -3,8 +3,8 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks each other peer's current activation, the time of its last message and its latest report. A stored report is
-/// always from the peer's latest activation.
+/// Tracks, for each other peer, the epoch of its current activation, the time of its last message, and the feature
+/// level and state hash that it last reported. A stored report is always from the peer's latest activation.
 /// </summary>
 internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 {
@@ -29,7 +29,7 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 
     public void Reported(Envelope envelope) => _reports[envelope.From] = envelope.Report;
 
-    /// <summary>Records a message of the current term.</summary>
+    /// <summary>Records that a peer has just sent a message in the current Raft term.</summary>
     public void Heard(Envelope envelope)
     {
         _heardUs[envelope.From] = replica.NowUs;
@@ -39,7 +39,8 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     }
 
     /// <summary>
-    /// Handles this replica's election. Every voter is assumed to be responsive until it has had time to respond.
+    /// Resets the response times when this replica is elected leader. Every voter is assumed to be responsive until it
+    /// has had time to respond.
     /// </summary>
     public void Elected()
     {
@@ -52,7 +53,7 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
         }
     }
 
-    /// <summary>Clears the message times after this replica was reactivated.</summary>
+    /// <summary>Forgets when each peer last sent a message. Called after this replica was reactivated.</summary>
     public void ForgetTimes() => _heardUs.Clear();
 
     /// <summary>
@@ -70,13 +71,15 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     public bool IsKnownToAnswer(PeerId peer) => AnswersNow(peer) && !_unheardSinceElection.Contains(peer);
 
     /// <summary>
-    /// Returns the latest time since which a quorum of voters has responded to this replica in its term.
+    /// Returns the latest time such that a quorum of voters has responded to this replica at or after that time, in the
+    /// current term.
     /// </summary>
     public long QuorumHeardUs() => replica.Raft.Configuration.Voters.CommittedIndex(
         peer => peer == replica.Key.Peer ? replica.NowUs : _heardUs.TryGetValue(peer, out long heard) ? heard : long.MinValue / 2);
 
     /// <summary>
-    /// Returns a peer's report, or <see langword="null"/> if its current activation has not sent one.
+    /// Returns the feature level and state hash that a peer last reported, or <see langword="null"/> if its current
+    /// activation has not reported them.
     /// </summary>
     public PeerReport? ReportOf(PeerId peer) => peer == replica.Key.Peer ? checks.Report : _reports.GetValueOrDefault(peer);
 }

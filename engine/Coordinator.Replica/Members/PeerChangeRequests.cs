@@ -47,13 +47,14 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             if (one.ChangeCase == PeerChange.ChangeOneofCase.Promote && !HasCaughtUp(new PeerId(one.Promote)))
                 return ErrorCode.PeerNotCaughtUp;
         }
-        // A voter that is added with empty storage cannot respond yet, so the other voters must form a majority.
+        // Reject the change unless a majority of the resulting voters is responding now. A newly added voter has empty
+        // storage and cannot respond yet, so it does not count.
         return VotersAfter(change) is not { } voters || AreMost(voters, peers.AnswersNow) ? null : ErrorCode.QuorumAtRisk;
     }
 
     /// <summary>
-    /// Returns whether the change must wait, because a new leader cannot yet distinguish a slow voter from a dead one.
-    /// This lasts for at most an election timeout.
+    /// Returns whether a membership change must wait because its quorum depends on voters that this newly elected
+    /// leader has not heard from yet. The wait lasts for at most an election timeout.
     /// </summary>
     private bool NeedsUnheardVoters(CommandTicket ticket) =>
         VotersAfter(ticket.Command.ChangePeers) is { } voters && AreMost(voters, peers.AnswersNow) && !AreMost(voters, peers.IsKnownToAnswer);

@@ -3,15 +3,15 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>A Raft message together with the identity of the sending activation (rule 5).</summary>
+/// <summary>A Raft message together with the identity of the sending activation (safety rule 5).</summary>
 /// <remarks>
-/// <see cref="ReceiverEpoch"/> identifies the intended recipient. A response to an earlier activation is dropped,
-/// because a late vote could otherwise elect a candidate for a log that it no longer has. A peer that sees a later
-/// epoch of its own has been fenced off.
+/// <see cref="ReceiverEpoch"/> identifies the activation for which the message is intended. A response to an earlier
+/// activation is dropped, because a late vote could otherwise elect a candidate based on log entries that it no longer
+/// has. If the epoch is later than the recipient's own, a newer activation may have taken over from the recipient.
 /// </remarks>
 /// <param name="Epoch">The epoch of the sender's activation.</param>
 /// <param name="ReceiverEpoch">The recipient's latest epoch that the sender knows, or 0 if none.</param>
-/// <param name="Report">The sender's report, which accompanies every message.</param>
+/// <param name="Report">The sender's supported feature level and latest state hash.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Envelope(
     int Group,
@@ -23,30 +23,33 @@ public sealed record Envelope(
     PeerReport Report,
     Message Message)
 {
-    /// <summary>The last index that the sender knows to be committed, whose term is <see cref="CommitTerm"/>.</summary>
+    /// <summary>
+    /// The last index that the sender knows to be committed. The term of that entry is <see cref="CommitTerm"/>.
+    /// </summary>
     /// <remarks>
-    /// This is valid from any sender, so a peer without a leader can rely on it. That matters because the last peer
-    /// that knows of a committed membership change may have left the group.
+    /// Any peer can send this value, so a peer without a leader can still learn which entries are committed. This is
+    /// needed when the only peer that knows that a membership change was committed has since left the group.
     /// </remarks>
     public long CommitIndex { get; init; }
 
     public Term CommitTerm { get; init; }
 
     /// <summary>
-    /// The sequence number of the sender's last durable write that contains a promise. Recipients record it to detect a
-    /// rollback of the sender's storage.
+    /// The sequence number of the sender's last durable write on which a vote or acknowledgment can depend. Recipients
+    /// record it, so that a rollback of the sender's storage can be detected later.
     /// </summary>
     public long PromisedWriteSeq { get; init; }
 
     /// <summary>
-    /// In a heartbeat, whether the leader proposes to quiesce (rule 24). In a heartbeat response, whether the sender
-    /// has quiesced. A version without this field sees an ordinary heartbeat and stays active.
+    /// In a heartbeat, whether the leader proposes that the idle group stop its timers, which is called quiescing
+    /// (safety rule 24). In a heartbeat response, whether the sender has quiesced. An older version that does not know
+    /// this field sees an ordinary heartbeat and stays active.
     /// </summary>
     public bool AtRest { get; init; }
 
     /// <summary>
-    /// The leader's clock reading, from which the next leader continues (rule 10). It is 0 if the sender is not a
-    /// leader or runs an earlier version.
+    /// The leader's current log time in microseconds, from which the next leader continues (safety rule 10). It is 0 if
+    /// the sender is not a leader or runs an earlier version.
     /// </summary>
     public long ClockUs { get; init; }
 
@@ -59,7 +62,7 @@ public sealed record Envelope(
     public StorageAnswer? StorageAnswer { get; init; }
 }
 
-/// <summary>The information that the leader needs about each member's version and state (rules 25 and 9).</summary>
+/// <summary>The information that the leader needs about each member's version and state (safety rules 25 and 9).</summary>
 /// <param name="SupportedLevel">The highest feature level that the member can apply.</param>
 /// <param name="CheckIndex">
 /// The index of the last CheckState entry that the member applied, or 0 if it remembers none.

@@ -2,7 +2,10 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>Wraps each message with the information that its recipient needs about this activation (rule 5).</summary>
+/// <summary>
+/// Wraps each outgoing Raft message in an <see cref="Envelope"/> that identifies the sending activation (safety rule
+/// 5).
+/// </summary>
 internal sealed class Envelopes(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {
     public Envelope Of(Message message) => new(

@@ -2,10 +2,10 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>Processes messages from other peers.</summary>
+/// <summary>Validates messages from other peers and passes them to Raft.</summary>
 /// <remarks>
-/// Raft never receives a message from a non-member, a message from a fenced-off activation, or a response to an earlier
-/// activation of this peer (rules 1 and 5).
+/// Raft never receives a message from a non-member, a message from an activation that has been replaced, or a response
+/// to an earlier activation of this peer (safety rules 1 and 5).
 /// </remarks>
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingMessages(
@@ -20,7 +20,8 @@ internal sealed class IncomingMessages(
         Admission admission = peers.Judge(envelope);
         if (admission != Admission.Foreign)
             quiescence.WakeFor(envelope);
-        // In-flight promises from the sender's earlier activations must not be counted after this query is served.
+        // A new activation of the sender is asking which of its writes this peer has seen. Record its epoch before
+        // responding, so that late votes and acknowledgments from its earlier activations are ignored from now on.
         if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsWitness)
             HearNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
@@ -46,8 +47,8 @@ internal sealed class IncomingMessages(
     }
 
     /// <summary>
-    /// Records a peer's new activation. Raft is drained first, so that its responses to the earlier activation are not
-    /// addressed to the new one.
+    /// Records a peer's new activation. Raft's pending output is processed first, so that responses to the earlier
+    /// activation are not addressed to the new one.
     /// </summary>
     private void HearNewActivation(Envelope envelope)
     {
@@ -73,8 +74,8 @@ internal sealed class IncomingMessages(
             peers.Heard(envelope);
             quiescence.Hear(envelope);
         }
-        // Drop a snapshot while another is being stored. If snapshots arrive faster than they are stored, none would
-        // otherwise ever take effect.
+        // Drop a snapshot message while an earlier snapshot is still being stored. Otherwise, if snapshots arrived
+        // faster than they can be stored, no snapshot would ever take effect.
         if (message.Type != MessageType.Snap || !raft.HasUnstoredSnapshot)
             raft.Step(message);
         time.Hear(envelope);

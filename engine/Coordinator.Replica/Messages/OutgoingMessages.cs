@@ -4,8 +4,9 @@ namespace Coordinator.Replica;
 
 /// <summary>Sends Raft's messages to other peers.</summary>
 /// <remarks>
-/// A message that makes a promise is sent only after all preceding writes have committed (rule 5). A message that
-/// confirms a leader is sent only after the epoch is confirmed (rule 6). All other messages are sent immediately.
+/// Votes, vote requests and acknowledgments are sent only after all preceding writes have committed (safety rule 5). A
+/// message that confirms a linearizable read is sent only after the database confirms that this activation still owns
+/// the peer (safety rule 6). All other messages are sent immediately.
 /// </remarks>
 internal sealed class OutgoingMessages(
     ReplicaContext replica, Envelopes envelopes, EpochChecks epochs, StorageStall stall, Quiescence quiescence, ReplicaSnapshots snapshots)
@@ -13,7 +14,10 @@ internal sealed class OutgoingMessages(
     private readonly List<Message> _voteRequests = [];
     private readonly List<DeferredMessage> _released = [];
 
-    /// <summary>Queues a write from Raft and the responses that wait for it.</summary>
+    /// <summary>
+    /// Queues a storage write that Raft requested, together with the responses that must be delivered after the write
+    /// commits.
+    /// </summary>
     public void Store(Message append)
     {
         replica.Writes.Add(append, replica.NowUs);
@@ -33,7 +37,9 @@ internal sealed class OutgoingMessages(
         }
         else if (message.Type == MessageType.HeartbeatResp && !message.Context.IsEmpty)
         {
-            // Report liveness to the leader immediately. The read confirmation waits for the epoch check (rule 6).
+            // Send a plain heartbeat response immediately, so that the leader knows that this peer is alive. The
+            // response that confirms the read is sent only after the database confirms this activation's epoch (safety
+            // rule 6).
             send.Add(envelopes.Of(message with { Context = default }) with { IsProvisional = true });
             epochs.HoldBack(envelopes.Of(message));
         }
@@ -47,8 +53,8 @@ internal sealed class OutgoingMessages(
         }
         else if (message.Type == MessageType.ReadIndexResp)
         {
-            // A quorum has confirmed this leader for a follower's read. The leader's own confirmation waits for its
-            // epoch check (rule 6).
+            // A quorum has confirmed this leader for a follower's read. Respond to the follower only after the database
+            // confirms that this activation's epoch is current (safety rule 6).
             epochs.HoldBack(envelopes.Of(message));
         }
         else
@@ -60,8 +66,8 @@ internal sealed class OutgoingMessages(
     }
 
     /// <summary>
-    /// Queues vote requests behind all writes of a Ready, because those writes contain the term and vote that the
-    /// requests depend on (rule 5).
+    /// Queues the vote requests of a Raft <c>Ready</c> batch behind all of its writes. Those writes store the term and
+    /// vote that the requests depend on (safety rule 5).
     /// </summary>
     public void EndReady()
     {
@@ -71,13 +77,14 @@ internal sealed class OutgoingMessages(
         ReleaseWritten();
     }
 
-    /// <summary>Records that the in-flight write has committed.</summary>
+    /// <summary>Records that the in-flight storage write has committed.</summary>
     /// <returns>
-    /// The snapshot that the write installed, if any. The caller must load it before calling <see cref="Release"/>.
+    /// The snapshot that the write installed, if any. The caller must load that snapshot before it calls
+    /// <see cref="Release"/>.
     /// </returns>
     public PreparedSnapshot? WriteCommitted() => replica.Writes.Committed(_released);
 
-    /// <summary>Sends the messages that waited for the write.</summary>
+    /// <summary>Sends the messages that were waiting for the storage write that has just committed.</summary>
     public void Release()
     {
         Deliver();
@@ -97,8 +104,8 @@ internal sealed class OutgoingMessages(
         _released.Clear();
         foreach (DeferredMessage message in deferred)
         {
-            // The envelope was created before the write. Update it so that the recipient learns which write contains
-            // the promise.
+            // The envelope was created before the write committed. Update its write sequence number, so that the
+            // recipient learns which write contains this vote or acknowledgment.
             if (message.Remote is { } envelope)
                 replica.Effects.Send.Add(envelope with { PromisedWriteSeq = replica.Writes.PromisedWriteSeq });
             else

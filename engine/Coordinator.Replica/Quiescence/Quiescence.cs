@@ -2,23 +2,27 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>Lets an idle group stop ticking (rule 24).</summary>
+/// <summary>
+/// Lets an idle group quiesce, which means that its replicas stop their timers and heartbeats until the next request
+/// (safety rule 24).
+/// </summary>
 /// <remarks>
-/// A leader that has had no requests for a while proposes to quiesce in its heartbeats. A follower that agrees reports
-/// this and needs no more ticks. The leader quiesces only after all followers have. A quiesced replica has nothing
-/// pending in its state or its storage. Any input other than this exchange wakes it, and quiesced time never counts
-/// toward a peer being unresponsive.
+/// A leader that has had no requests for a while proposes to quiesce in its heartbeats. A follower that agrees says so
+/// in its response and quiesces. The leader quiesces only after all followers have. A quiesced replica has nothing
+/// pending in its state or its storage. Any input other than these heartbeats and responses wakes it. The time spent
+/// quiesced never counts as time in which a peer was unresponsive.
 /// </remarks>
 /// <param name="woken">
-/// Called on waking, before other peers are notified, so that timers can exclude the quiesced time.
+/// Called when the replica wakes, before other peers are notified, so that timers can exclude the time spent quiesced.
 /// </param>
 internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, Action woken)
 {
     private readonly QuiescenceAgreement _agreement = new();
 
     /// <summary>
-    /// The pending wake-up messages. They depend only on facts from before the turn, so even a failed turn sends them.
-    /// Nothing else would wake the quiesced peers.
+    /// The messages that wake the other peers from their idle state. They are sent even if the current replica turn
+    /// fails, because nothing else would wake those peers. This is safe because the messages depend only on state from
+    /// before the turn.
     /// </summary>
     private readonly List<Envelope> _calls = [];
 
@@ -26,16 +30,26 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     private long _busyUs;
     private long _calledUs;
 
-    /// <summary>Whether the replica needs no ticks and makes no storage requests until its next input.</summary>
+    /// <summary>
+    /// Whether the replica is quiesced (idle), which means that it needs no ticks and makes no storage requests until
+    /// its next input.
+    /// </summary>
     public bool IsQuiesced { get; private set; }
 
-    /// <summary>The time at which the replica last woke, or 0 if it has never quiesced.</summary>
+    /// <summary>
+    /// The time at which the replica last woke from the idle (quiesced) state, or 0 if it has never been in that state.
+    /// </summary>
     public long WokenUs { get; private set; }
 
-    /// <summary>On a leader, whether its heartbeats propose to quiesce.</summary>
+    /// <summary>
+    /// Whether this leader's heartbeats currently propose that the idle group stop its timers (quiesce).
+    /// </summary>
     public bool IsAsking => _agreement.IsAsking;
 
-    /// <summary>Records a request to this replica or an event in its group, and wakes the replica.</summary>
+    /// <summary>
+    /// Records activity, such as a request or a change in the group. This wakes the replica if it is quiesced, and
+    /// cancels any proposal to quiesce.
+    /// </summary>
     public void Touch()
     {
         Wake();
@@ -43,10 +57,16 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _agreement.Interrupt();
     }
 
-    /// <summary>Restarts the idle period, because a client that was just served may send more requests.</summary>
+    /// <summary>
+    /// Restarts the idle time that must pass before the replica can quiesce. A client that was just served may send
+    /// more requests.
+    /// </summary>
     public void StayAwake() => _busyUs = replica.NowUs;
 
-    /// <summary>Wakes the replica for any message that is not part of the agreement to quiesce.</summary>
+    /// <summary>
+    /// Wakes a quiesced replica when a message arrives, unless the message is a heartbeat or heartbeat response that
+    /// only proposes or agrees to quiesce.
+    /// </summary>
     public void WakeFor(Envelope envelope)
     {
         Message message = envelope.Message;
@@ -58,10 +78,13 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
             Wake(byLeader: message.Type == MessageType.Heartbeat);
     }
 
-    /// <summary>Processes a message of the current term.</summary>
+    /// <summary>Records whether a message of the current term proposes or agrees to quiesce the group.</summary>
     public void Hear(Envelope envelope) => _agreement.Hear(envelope, replica.Raft.IsLeader);
 
-    /// <summary>Called once per tick, before Raft's tick creates the heartbeats.</summary>
+    /// <summary>
+    /// Decides whether this leader proposes to quiesce the group. Called once per tick, before Raft creates its
+    /// heartbeats.
+    /// </summary>
     /// <param name="isIdle">Whether this replica has no current or scheduled work.</param>
     public void Tick(bool isIdle)
     {
@@ -93,7 +116,10 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _calls.Clear();
     }
 
-    /// <summary>Resets the agreement after the role or the leader changed, or Raft was recreated.</summary>
+    /// <summary>
+    /// Wakes the replica and discards all agreements to quiesce. Called after this replica's role or its leader has
+    /// changed, or the Raft node was recreated.
+    /// </summary>
     public void BeginAnew()
     {
         Touch();
@@ -101,7 +127,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     }
 
     /// <summary>
-    /// Wakes the followers when this replica goes out of service, because quiesced peers would not notice.
+    /// Wakes the followers when this leader goes out of service. Quiesced followers run no election timer, so they
+    /// would not notice that the leader is gone.
     /// </summary>
     public void EndService()
     {
@@ -135,15 +162,20 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         woken();
         if (replica.Raft.IsLeader)
             CallFollowers();
-        // Wake the leader, because this follower would mistake a quiesced leader for a dead one.
+        // Wake the leader too. A quiesced leader sends no heartbeats, so this follower would otherwise assume that it
+        // has failed.
         else if (!byLeader && !replica.Raft.Leader.IsNone)
             CallLeader();
     }
 
     /// <summary>
-    /// Makes a learner wake an unresponsive leader. A late message from the leader may have woken this peer after the
-    /// leader quiesced. A voter would then start an election, but a learner must report that it is awake.
+    /// Sends a wake-up message to the leader if this peer is a learner and has not heard from the leader for an
+    /// election timeout.
     /// </summary>
+    /// <remarks>
+    /// A delayed message may have woken this peer after the leader quiesced. A voter would eventually wake the group by
+    /// starting an election, but a learner cannot start one.
+    /// </remarks>
     private void CallSilentLeader()
     {
         RawNode raft = replica.Raft;
@@ -175,8 +207,9 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     private bool AllRest() => 1 + _agreement.Count(replica.Raft.Configuration.Contains) == replica.State.Membership.Peers.Count;
 
     /// <summary>
-    /// Returns whether this follower agrees to quiesce. It must have been idle for an election timeout. By then, the
-    /// host has seen the leader in a status and will report that leader's failure.
+    /// Returns whether this follower agrees to the leader's proposal to quiesce. The follower must have been idle for
+    /// an election timeout. That gives the host time to learn who the leader is, so that it can wake this follower if
+    /// the leader fails.
     /// </summary>
     private bool Agrees() => replica.Options.QuiesceElections > 0 && !replica.Raft.IsLeader
         && _agreement.Asked is { } asked && IsAsKnown(asked)

@@ -3,20 +3,23 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks which peers have agreed to quiesce (rule 24). The leader proposes it in heartbeats, and each follower agrees
-/// in its responses. Any request to the group invalidates earlier agreements.
+/// Tracks which peers have agreed to stop their timers while the group is idle, which is called quiescing (safety rule
+/// 24). The leader proposes it in heartbeats, and each follower agrees in its responses. Any request to the group
+/// invalidates earlier agreements.
 /// </summary>
 internal sealed class QuiescenceAgreement
 {
     /// <summary>On a leader, the followers whose last response reported that they are quiesced.</summary>
     private readonly HashSet<PeerId> _resting = [];
 
-    /// <summary>On a leader, whether its heartbeats propose to quiesce.</summary>
+    /// <summary>
+    /// Whether this leader's heartbeats currently propose that the idle group stop its timers (quiesce).
+    /// </summary>
     public bool IsAsking { get; private set; }
 
     /// <summary>
-    /// The leader's heartbeat if it was the last message of this turn and proposed to quiesce, and otherwise
-    /// <see langword="null"/>.
+    /// The leader's heartbeat that proposed to quiesce, if that heartbeat was the last message in the current replica
+    /// turn. Otherwise, <see langword="null"/>.
     /// </summary>
     public Message? Asked { get; private set; }
 
@@ -30,7 +33,7 @@ internal sealed class QuiescenceAgreement
         IsAsking = isAsking;
     }
 
-    /// <summary>Processes a message of the current term.</summary>
+    /// <summary>Records whether a message of the current term proposes or agrees to quiesce the group.</summary>
     public void Hear(Envelope envelope, bool isLeader)
     {
         if (envelope.Message.Type == MessageType.HeartbeatResp)
@@ -48,7 +51,9 @@ internal sealed class QuiescenceAgreement
 
     public int Count(Func<PeerId, bool> isMember) => _resting.Count(isMember);
 
-    /// <summary>Cancels the proposal after a request to this replica or an event in its group.</summary>
+    /// <summary>
+    /// Cancels the proposal to quiesce, because a request has arrived or something has changed in the group.
+    /// </summary>
     public void Interrupt()
     {
         IsAsking = false;
@@ -57,6 +62,6 @@ internal sealed class QuiescenceAgreement
 
     public void TurnEnds() => Asked = null;
 
-    /// <summary>Discards the followers' agreements.</summary>
+    /// <summary>Forgets which followers have agreed to quiesce.</summary>
     public void Forget() => _resting.Clear();
 }

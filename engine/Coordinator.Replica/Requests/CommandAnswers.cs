@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// Tracks the commands that this replica has appended until their callers receive the outcome. Each command completes
-/// once, and is reported as not executed only if the log proves it (rule 15).
+/// once, and is reported as not executed only if the log proves it (safety rule 15).
 /// </summary>
 internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
 {
@@ -15,7 +15,8 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     private readonly List<CommandTicket> _taken = [];
 
     /// <summary>
-    /// The ticket of the entry that is being applied. It is no longer in the open set but is not yet completed.
+    /// The pending command whose log entry is currently being applied. It has been removed from <c>_open</c> but has
+    /// not been completed yet.
     /// </summary>
     private CommandTicket? _applying;
 
@@ -42,7 +43,7 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
 
     /// <summary>
     /// Returns whether a command may be a retry of one that was already executed. Such a retry must go through the log,
-    /// so that it gets the original result (rule 14).
+    /// so that it gets the original result (safety rule 14).
     /// </summary>
     public bool MayHaveHappened(Command command)
     {
@@ -54,7 +55,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
                     : _open.HoldsNonce(nonce) || replica.State.KnowsNonceOf(command)));
     }
 
-    /// <summary>Returns the local ticket that waits for an entry, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// Removes and returns the pending command that this replica proposed as <paramref name="entry"/>, or
+    /// <see langword="null"/> if there is none. Pending commands whose entries were overwritten by another leader fail.
+    /// </summary>
     public CommandTicket? BeginApplying(in Entry entry)
     {
         _applying = _open.Match(entry.Index, entry.Term, _taken);
@@ -62,6 +66,9 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         return _applying;
     }
 
+    /// <summary>
+    /// Completes the pending command and the waiting acquire requests that the applied entry decided.
+    /// </summary>
     /// <param name="result">The result of the entry that was passed to <see cref="BeginApplying"/>.</param>
     public void Applied(ApplyResult result, ApplyEffects effects)
     {
@@ -75,8 +82,8 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Fails the ticket of the entry that was passed to <see cref="BeginApplying"/>, if any, because this replica will
-    /// not apply that entry.
+    /// Fails the pending command whose entry was passed to <see cref="BeginApplying"/>, if there is one, because this
+    /// replica will not apply that entry.
     /// </summary>
     public void FailApplying(string why)
     {
@@ -92,7 +99,8 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         if (ticket.IsCompleted)
             return;
         ticket.IsCompleted = true;
-        // The state returns only the generic message for a code, so use the message for the resource kind.
+        // The replicated state returns only a generic message for an error code. Replace it with a message that names
+        // the kind of resource, such as a semaphore or lease.
         if (result.Error != ErrorCode.Ok && (message is null || message == ErrorText.Of(result.Error)))
             message = HoldingText.Of(result.Error, ticket.Command);
         var answer = new CommandAnswer { Position = replica.GetPosition(), Result = result };
@@ -115,11 +123,14 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
             Refuse(ticket, code);
     }
 
-    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
+    /// <summary>
+    /// Stops tracking a submitted command because its caller is no longer waiting for the result. The command itself is
+    /// not canceled.
+    /// </summary>
     public void Forget(CommandTicket ticket) => _open.Forget(ticket);
 
     /// <summary>
-    /// Fails the tickets whose entries are no longer in the log. Called when this replica becomes the leader.
+    /// Fails the pending commands whose entries are no longer in the log. Called when this replica becomes the leader.
     /// </summary>
     public void FailWhatLogLacks()
     {
@@ -128,7 +139,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         FailTaken(ErrorCode.OutcomeUnknown, "The leader changed. Another peer may have received the command and could still commit it.");
     }
 
-    /// <summary>Fails all tickets with an unknown outcome, because this replica will not learn their results.</summary>
+    /// <summary>
+    /// Fails all pending commands with the error <c>OutcomeUnknown</c>, because this replica will not learn their
+    /// results.
+    /// </summary>
     public void FailAll(string why)
     {
         _open.TakeAppended(_taken);
@@ -143,7 +157,10 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         GiveUpWaits();
     }
 
-    /// <summary>Called when the replica's service state changes.</summary>
+    /// <summary>
+    /// Forgets that the group had committed entries that this replica could not apply. Called when the replica's
+    /// service state changes.
+    /// </summary>
     public void ServiceChanged() => _missesSinceUs = long.MaxValue;
 
     /// <summary>
@@ -157,9 +174,12 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Fails the pending waits of a suspended replica. The group may have granted a lock to a local waiter, which would
-    /// not learn of it until the database is back. A retry gets the result from the leader.
+    /// Fails the waiting acquire requests of a suspended replica after the group has advanced without it for too long.
     /// </summary>
+    /// <remarks>
+    /// The group may have granted a lock to one of these requests, and its caller would not learn of it until this
+    /// replica's database is available again. When the caller retries, it gets the result from the leader.
+    /// </remarks>
     private void GiveUpWaits()
     {
         if (replica.Service != ServiceState.Suspended || replica.NowUs - _missesSinceUs < replica.Options.CommandTimeoutUs)
@@ -194,7 +214,8 @@ internal sealed class CommandAnswers(ReplicaContext replica, LogTime time)
         foreach (KeepAliveTicket ticket in batch.Tickets)
         {
             bool alive = replica.State.TryGetSessionTtl(ticket.SessionId, out long ttlUs);
-            // The session's creation was not yet applied when the keep-alive arrived, so ownership is checked now.
+            // Check again that the caller owns the session. The first check is not sufficient if the entry that creates
+            // the session had not been applied when the keep-alive arrived.
             if (alive && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
             {
                 Refuse(ticket, ErrorCode.PermissionDenied);

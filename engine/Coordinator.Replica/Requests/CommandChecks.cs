@@ -13,7 +13,8 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answe
     /// <returns>The error, or <see langword="null"/> if the command can be proposed.</returns>
     public (ErrorCode Code, string Message)? RefusalOf(Command command)
     {
-        // Every replica would treat the command as an unknown operation (rule 25).
+        // Reject a command that requires a higher feature level than the group has. Every replica would treat it as an
+        // unknown operation (safety rule 25).
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
         ErrorCode code = IsTooMuch(command) ? ErrorCode.ConfigurationFull
@@ -45,7 +46,8 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answe
             || (bytes >= bytesMax
                 && (Grows(command) || command.OperationCase is Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
                     or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim))
-            // Allow some extra sessions, because a client needs a session to delete keys and release locks.
+            // Allow new sessions until the state is 1/16 above its size limit, because a client needs a session to
+            // delete keys and release locks.
             || (bytes - bytesMax >= bytesMax / 16 && command.CreateSession is not null);
     }
 

@@ -3,7 +3,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Replica;
 
-/// <summary>A batched keep-alive entry and the requests that it completes.</summary>
+/// <summary>
+/// A command that combines many session keep-alives and lease renewals into one log entry, together with the requests
+/// that the entry completes.
+/// </summary>
 internal sealed class KeepAliveBatch(Command command, IReadOnlyList<KeepAliveTicket> tickets, IReadOnlyList<CommandTicket> renewals)
     : CommandTicket(command, command.ToByteArray())
 {

@@ -5,20 +5,22 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks the tickets of commands that this replica appended as leader by log position, and the tickets of waits by the
-/// index of their acquire.
+/// Tracks the pending commands that this replica appended as leader, by log position. It also tracks waiting acquire
+/// requests, by the index of the entry that queued them.
 /// </summary>
 /// <remarks>
-/// A ticket matches an applied entry only if both the index and the term are equal. A different term at its index
-/// proves that the command was not executed. Tickets can therefore outlive a loss of leadership.
+/// A pending command matches an applied entry only if both the index and the term are equal. A different term at that
+/// index proves that the command was not executed. Commands can therefore stay pending after the replica has lost its
+/// leadership.
 /// </remarks>
 internal sealed class OpenCommands
 {
     private readonly Queue<CommandTicket> _appended = new();
 
     /// <summary>
-    /// The tickets that are past their deadline, all of which precede <see cref="_appended"/>. Their callers either
-    /// received an unknown outcome or wait without a limit. Their entries are in the log and can still be committed.
+    /// The pending commands that are past their deadline. They precede all commands in <see cref="_appended"/> in the
+    /// log, and their entries can still be committed. Their callers have either received an unknown outcome or are
+    /// waiting without a timeout.
     /// </summary>
     private readonly Queue<CommandTicket> _overdue = new();
     private readonly Dictionary<long, List<CommandTicket>> _waits = [];
@@ -35,8 +37,8 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// Returns the ticket of the entry that is about to be applied, or <see langword="null"/>. Tickets whose entries
-    /// were replaced are added to <paramref name="lost"/>.
+    /// Removes and returns the pending command for the entry that is about to be applied, or <see langword="null"/> if
+    /// there is none. Pending commands whose entries were overwritten are added to <paramref name="lost"/>.
     /// </summary>
     public CommandTicket? Match(long index, Term term, List<CommandTicket> lost) =>
         Match(_overdue, index, term, lost) ?? Match(_appended, index, term, lost);
@@ -55,10 +57,13 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// Removes the tickets whose entries are not in a new leader's log, which keeps the queue in log order. Their
-    /// outcome is still unknown. Until an entry of this term is committed, a peer that has such an entry can win an
-    /// election and commit it (Raft §5.4.2).
+    /// Removes the pending commands whose entries are no longer in the log when this replica becomes the leader again.
+    /// This keeps the queue in log order.
     /// </summary>
+    /// <remarks>
+    /// The outcome of those commands is still unknown. Until an entry of the new term is committed, a peer that has
+    /// their entries can win an election and commit them (Raft §5.4.2).
+    /// </remarks>
     public void DropNotIn(Func<long, Term, bool> logHolds, List<CommandTicket> lost)
     {
         foreach (Queue<CommandTicket> tickets in new[] { _overdue, _appended })
@@ -82,8 +87,8 @@ internal sealed class OpenCommands
         .Any(ticket => ticket.Command.RequestId == command.RequestId && ticket.Command.SessionId == command.SessionId);
 
     /// <summary>
-    /// Returns whether a session or lease with this nonce may be in the log and not yet applied. Overdue tickets do not
-    /// retain their nonce, so any overdue ticket counts as a match.
+    /// Returns whether a command that creates a session or lease with this nonce may be in the log and not yet applied.
+    /// The nonces of overdue commands are not retained, so any overdue command counts as a match.
     /// </summary>
     public bool HoldsNonce(ByteString nonce) => _overdue.Count > 0 || _appended.Any(
         ticket => nonce.Equals(ticket.Command.CreateSession?.Nonce) || nonce.Equals(ticket.Command.AcquireLease?.Nonce));
@@ -109,8 +114,8 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// Creates a small placeholder for a request whose caller has stopped waiting. Its entry can stay undecided for as
-    /// long as this peer is partitioned.
+    /// Creates a small placeholder that replaces an overdue command and keeps only its IDs and log position. This saves
+    /// memory, because the entry can stay uncommitted for as long as this peer is partitioned.
     /// </summary>
     private static CommandTicket TraceOf(CommandTicket ticket) =>
         new(new Command { SessionId = ticket.Command.SessionId, RequestId = ticket.Command.RequestId }, default)
@@ -131,7 +136,10 @@ internal sealed class OpenCommands
     public List<CommandTicket>? WaitEnded(long waitIndex) =>
         _waits.Remove(waitIndex, out List<CommandTicket>? tickets) ? tickets : null;
 
-    /// <summary>Abandons a ticket whose caller has stopped waiting. The command itself is not canceled.</summary>
+    /// <summary>
+    /// Stops tracking a submitted command because its caller is no longer waiting for the result. The command itself is
+    /// not canceled.
+    /// </summary>
     public void Forget(CommandTicket ticket)
     {
         ticket.IsCompleted = true;
@@ -144,7 +152,7 @@ internal sealed class OpenCommands
 
     public void TakeWaits(List<CommandTicket> tickets)
     {
-        // Use log order, because hash order is not deterministic.
+        // Sort the waits by log index, because the enumeration order of the dictionary is not deterministic.
         foreach (long index in _waits.Keys.Order().ToList())
             tickets.AddRange(_waits[index]);
         _waits.Clear();

@@ -4,8 +4,9 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Serves reads from the local state. A linearizable read waits for a round that began after it arrived, and a
-/// serializable read is served immediately. A caller never receives an older state than it has already seen (rule 23).
+/// Serves reads from the local replicated state. A linearizable read waits for a ReadIndex round that began after the
+/// read arrived. A serializable read needs no such round. A caller never receives an older state than it has already
+/// seen (safety rule 23).
 /// </summary>
 internal sealed class ReadAnswers(
     ReplicaContext replica, ReadRounds rounds, EpochChecks epochs, LogTime time, ReplicaSnapshots snapshots, WatchAnswers watches)
@@ -38,20 +39,20 @@ internal sealed class ReadAnswers(
             Gather(ticket);
     }
 
-    /// <summary>Restarts the current round when this replica becomes the leader.</summary>
+    /// <summary>Restarts the current ReadIndex round. Called when this replica becomes the leader.</summary>
     public void BeginAnew() => rounds.BeginAnew();
 
     public void BeginRound()
     {
         RawNode raft = replica.Raft;
-        // A leader does not know the commit index until it has committed an entry in its term (Raft §6.4). Reads
-        // accumulate until then.
+        // A leader does not know the commit index until it has committed an entry in its term (Raft thesis §6.4). Reads
+        // are queued until then.
         bool mayRead = !raft.IsLeader || raft.CommittedInCurrentTerm;
         if (raft.Leader.IsNone || !mayRead || rounds.TryBegin(replica.NowUs) is not { } round)
             return;
-        // A leader must confirm that it still owns its row (rule 6). For a follower's round, the leader makes that
-        // check before it responds. The follower needs none, because its applied entries are committed regardless of
-        // who owns its row.
+        // A leader must confirm in the database that no newer activation has taken over its peer (safety rule 6). If a
+        // follower starts the ReadIndex round, the leader makes that check before it responds. The follower needs no
+        // check of its own, because the entries that it has applied are committed even if it has been taken over.
         if (!raft.IsLeader)
             rounds.EpochConfirmed(round);
         else
@@ -61,12 +62,14 @@ internal sealed class ReadAnswers(
 
     public void QuorumConfirmed(ReadState read)
     {
-        // Ignore the response to a round of an earlier activation.
+        // Ignore the response if an earlier activation of this peer started the ReadIndex round.
         if (ReadRound.EpochOf(read.Context.Span) == replica.Stored.Epoch)
             rounds.QuorumConfirmed(ReadRound.IdOf(read.Context.Span), read.Index);
     }
 
-    /// <summary>Serves the reads whose round is confirmed.</summary>
+    /// <summary>
+    /// Serves the linearizable reads whose ReadIndex round has been confirmed and whose read index has been applied.
+    /// </summary>
     public void Serve()
     {
         rounds.TakeServable(replica.State.AppliedIndex, _taken);
@@ -140,7 +143,8 @@ internal sealed class ReadAnswers(
     }
 
     /// <summary>
-    /// Adds a read to the next round. A follower requests the read index from its leader and serves the read locally.
+    /// Adds a linearizable read to the next ReadIndex round. A follower requests the read index from its leader and
+    /// then serves the read locally.
     /// </summary>
     private void Gather(ReadTicket ticket)
     {
@@ -151,9 +155,9 @@ internal sealed class ReadAnswers(
     }
 
     /// <summary>
-    /// Serves a serializable read from the local state. The read waits if the caller has seen a later state (rule 23).
-    /// It also waits for an unknown revision, because only the group can determine that a revision is in the future
-    /// (rule 22).
+    /// Serves a serializable read from the local state. The read waits if the caller has seen a later state (safety
+    /// rule 23). It also waits if it requests a revision that this replica does not have yet, because a lagging replica
+    /// cannot determine whether that revision exists (safety rule 22).
     /// </summary>
     private void AnswerHere(QueryTicket ticket)
     {
@@ -178,8 +182,8 @@ internal sealed class ReadAnswers(
     };
 
     /// <summary>
-    /// Rejects a read whose caller has seen an index beyond the one that a quorum just confirmed. The group has lost
-    /// entries that it once served.
+    /// Rejects a read whose caller has seen a higher log index than the one that a quorum just confirmed. This means
+    /// that the group was rolled back and has lost committed entries.
     /// </summary>
     private void RefuseRolledBack(ReadTicket ticket)
     {

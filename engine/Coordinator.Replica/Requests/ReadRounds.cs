@@ -3,12 +3,15 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica;
 
-/// <summary>One ReadIndex round. Its reads wait for both the quorum confirmation and the epoch check.</summary>
+/// <summary>
+/// One ReadIndex round, which serves a batch of linearizable reads. The reads wait until a quorum has confirmed the
+/// leader and the database has confirmed the leader's epoch.
+/// </summary>
 internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
 {
     public long Id { get; } = id;
 
-    /// <summary>The time at which the round was last requested.</summary>
+    /// <summary>The time at which the ReadIndex request for this round was last sent.</summary>
     public long AskedUs { get; set; } = askedUs;
 
     public List<ReadTicket> Tickets { get; } = tickets;
@@ -42,8 +45,8 @@ internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
 }
 
 /// <summary>
-/// Batches linearizable reads into rounds. While one round is in flight, new reads accumulate for the next. A read
-/// joins only a round that begins after the read arrived (Raft §6.4).
+/// Batches linearizable reads into ReadIndex rounds. While one round is in flight, new reads are queued for the next. A
+/// read joins only a round that begins after the read arrived (Raft thesis §6.4).
 /// </summary>
 internal sealed class ReadRounds(long retryUs)
 {
@@ -57,8 +60,8 @@ internal sealed class ReadRounds(long retryUs)
     public void Add(ReadTicket ticket) => _gathering.Add(ticket);
 
     /// <summary>
-    /// Returns the round to request now, or <see langword="null"/> if no reads are waiting or the in-flight round is
-    /// not yet overdue.
+    /// Returns the round for which a ReadIndex request must be sent now. This is either a new round or a retry of an
+    /// overdue one. Returns <see langword="null"/> if no request is needed.
     /// </summary>
     public ReadRound? TryBegin(long nowUs)
     {
@@ -79,8 +82,8 @@ internal sealed class ReadRounds(long retryUs)
     }
 
     /// <summary>
-    /// Moves the current round's reads to a new round, because a follower's confirmations are not sufficient for a
-    /// leader.
+    /// Moves the reads of the current round back to the queue when this replica becomes the leader. A round that it
+    /// started as a follower skipped the epoch check that a leader needs.
     /// </summary>
     public void BeginAnew()
     {
@@ -108,7 +111,10 @@ internal sealed class ReadRounds(long retryUs)
         }
     }
 
-    /// <summary>Removes the reads whose round is confirmed and whose index is applied.</summary>
+    /// <summary>
+    /// Moves the reads that can be served now to <paramref name="servable"/>. A read can be served when its ReadIndex
+    /// round is confirmed and the read index has been applied.
+    /// </summary>
     public void TakeServable(long appliedIndex, List<ReadTicket> servable)
     {
         while (_confirmed.TryPeek(out ReadRound? round) && round.ReadIndex <= appliedIndex)

@@ -43,9 +43,9 @@ public sealed record SavedState(
         (ClusterId, Group, Index, Term, Revision, LogTimeUs, FeatureLevel, Bytes) =
             (this.ClusterId, this.Group, this.Index, this.Term, this.Revision, this.LogTimeUs, this.FeatureLevel, this.Bytes);
 
-    /// <summary>Creates an instance for a state.</summary>
+    /// <summary>Creates a <see cref="SavedState"/> that describes <paramref name="state"/>.</summary>
     /// <param name="bytes">
-    /// The serialized snapshot of <paramref name="state"/>, which the caller must not share.
+    /// The serialized snapshot of <paramref name="state"/>. The result takes ownership of this buffer.
     /// </param>
     public static SavedState Of(CoordinationState state, ReadOnlyMemory<byte> bytes)
     {

@@ -21,29 +21,36 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
     internal Raft.Term EntryTerm { get; set; }
 
     /// <summary>
-    /// The index of the acquire that this ticket waits for, or 0 until the acquire has been applied and queued.
+    /// The log index that identifies this acquire request in the wait queue, or 0 if the request has not been queued.
     /// </summary>
     internal long WaitIndex { get; set; }
 
     internal long DeadlineUs { get; set; }
 
-    /// <summary>
-    /// Whether the ticket stays pending without a timeout until its outcome is decided. This is for commands that
-    /// cannot be retried and whose outcome must be known to undo them. Set it before submitting the ticket, or during a
-    /// turn of its replica.
-    /// </summary>
+    /// <summary>Whether the command stays pending without a timeout until its outcome is known.</summary>
+    /// <remarks>
+    /// Use this for a command that cannot be retried and that the caller may have to undo, which requires its outcome.
+    /// Set the property before submitting the ticket, or during a turn of the replica.
+    /// </remarks>
     public bool AwaitsDecision { get; set; }
 
     internal bool IsCompleted { get; set; }
 
-    /// <summary>The wall-clock time in the entry, or <see langword="null"/> to use the command's own value.</summary>
+    /// <summary>
+    /// The wall-clock time that the leader wrote into the log entry, or <see langword="null"/> to use the time in the
+    /// command.
+    /// </summary>
     internal long? UnixMs { get; set; }
 
-    /// <summary>Replaces the command and its payload with versions that include the leader's additions.</summary>
+    /// <summary>
+    /// Replaces the command and its serialized form after the leader has added its wall-clock time to them.
+    /// </summary>
     internal void Propose(Command command, ReadOnlyMemory<byte> payload) => (Command, Payload) = (command, payload);
 }
 
-/// <summary>A request that may have to wait for a read round.</summary>
+/// <summary>
+/// The base class for pending requests that may have to wait until a quorum confirms the leader (a ReadIndex round).
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class ReadTicket
 {

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks whether this replica participates in the group, and ends pending work when it stops. Each pending request
-/// then completes once, with whatever is known about its outcome.
+/// Tracks whether this replica takes part in the group, and fails its pending requests when it goes out of service.
+/// Each of those requests completes once, either as rejected or with an unknown outcome.
 /// </summary>
 internal sealed class ReplicaService(
     ReplicaContext replica, Quiescence quiescence, LogTime time, StorageHistoryCheck history, CommandAnswers commands, Proposer proposer,
@@ -22,7 +22,7 @@ internal sealed class ReplicaService(
         replica.Effects.LeadershipChanged = true;
     }
 
-    /// <summary>Suspends the replica because a write has an unknown outcome (rule 4).</summary>
+    /// <summary>Suspends the replica because a write has an unknown outcome (safety rule 4).</summary>
     public void Suspend(string why)
     {
         Halt(ServiceState.Suspended, why);
@@ -31,7 +31,7 @@ internal sealed class ReplicaService(
         replica.Effects.WriteSnapshot = null;
     }
 
-    /// <summary>Quarantines the replica because its storage was rolled back (rule 4).</summary>
+    /// <summary>Quarantines the replica because its storage was rolled back (safety rule 4).</summary>
     public void WentBack(string why)
     {
         if (HasEnded)
@@ -60,7 +60,10 @@ internal sealed class ReplicaService(
         proposer.Refuse();
     }
 
-    /// <summary>Takes the replica out of service during a turn. The turn's messages and writes are discarded.</summary>
+    /// <summary>
+    /// Takes the replica out of service in the middle of a replica turn. The messages and writes of that turn are
+    /// discarded.
+    /// </summary>
     public void TakeOut(ServiceState state, string why)
     {
         Halt(state, why);
@@ -68,7 +71,7 @@ internal sealed class ReplicaService(
         _isTakenOut = true;
     }
 
-    /// <summary>Stops the replica after an exception aborted the turn.</summary>
+    /// <summary>Stops the replica after an exception aborted a replica turn.</summary>
     public void Break(string why)
     {
         replica.Effects.DropWork();
@@ -77,8 +80,8 @@ internal sealed class ReplicaService(
     }
 
     /// <summary>
-    /// Discards the turn's messages and writes after <see cref="TakeOut"/>. Call this before the end-of-turn steps that
-    /// also run while the replica is out of service.
+    /// Discards the messages and writes of the current replica turn if <see cref="TakeOut"/> was called during it. Call
+    /// this method before the final steps of the turn, which run even if the replica is out of service.
     /// </summary>
     public void DropWorkIfTakenOut()
     {

@@ -38,13 +38,17 @@ internal sealed class ReplicaSnapshots
     }
 
     /// <summary>
-    /// Protects the entries that followers need after their snapshot. Call this before the log is compacted.
+    /// Prevents compaction of the log entries that followers still need after the snapshots that were sent to them.
+    /// Call this method before the log is compacted.
     /// </summary>
     public void KeepWhatFollowersNeed() => _replica.Writes.NeededFrom = _replica.IsLeader
         ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasAnsweredLately)
         : long.MaxValue;
 
-    /// <summary>Starts to store the leader's snapshot, or a local snapshot that is due.</summary>
+    /// <summary>
+    /// Starts to store a snapshot. A snapshot that was received from the leader has priority. Otherwise, a snapshot of
+    /// the local state is stored if one is due.
+    /// </summary>
     public void BeginStoring()
     {
         SnapshotPlanner planner = _replica.Activation.Snapshots;
@@ -54,8 +58,8 @@ internal sealed class ReplicaSnapshots
                 _replica.Effects.WriteSnapshot = planner.TryBeginInstall(install);
             return;
         }
-        // Wait while the state is ahead of Raft. Otherwise, compaction would remove entries that Raft has yet to
-        // deliver.
+        // Do not take a snapshot while the replicated state is ahead of Raft's applied index, which can happen after a
+        // reactivation. Compaction would then remove entries that Raft has yet to deliver.
         if (planner.IsDue && _replica.State.AppliedIndex <= _replica.Raft.AppliedIndex)
             planner.Taken(_taker.Freeze(_replica.State));
         _replica.Effects.WriteSnapshot = planner.TryBeginOwn(_replica.Activation.Mirror);

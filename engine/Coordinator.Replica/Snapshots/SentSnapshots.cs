@@ -4,12 +4,16 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks the snapshots that a leader has sent. The leader sends a follower nothing else until it responds, so a
-/// snapshot without a response must time out. The snapshot data is retained only while it may have to be sent again.
+/// Tracks the snapshots that a leader has sent to followers. After sending a snapshot, the leader pauses replication to
+/// that follower until the follower responds, so a snapshot without a response must time out. The snapshot data is
+/// retained only while it may have to be sent again.
 /// </summary>
 internal sealed class SentSnapshots(SnapshotTaker taker)
 {
-    /// <summary>The sent snapshots, oldest first, including those that were already acknowledged.</summary>
+    /// <summary>
+    /// The recipient and send time of each sent snapshot, oldest first, including snapshots that were already
+    /// acknowledged.
+    /// </summary>
     private readonly List<(PeerId To, long SinceUs)> _sent = [];
     private Snapshot? _latest;
 
@@ -30,10 +34,10 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
     }
 
     /// <summary>
-    /// Returns the first index that a follower still needs after its snapshot, or <see cref="long.MaxValue"/> if there
-    /// is none.
+    /// Returns the lowest log index that any follower still needs to catch up after its snapshot, or
+    /// <see cref="long.MaxValue"/> if no follower is catching up.
     /// </summary>
-    /// <param name="tail">The maximum lag at which a follower counts as caught up.</param>
+    /// <param name="tail">The maximum lag, in entries, at which a follower counts as caught up.</param>
     /// <param name="answers">
     /// Returns whether a follower is responsive. No entries are retained for an unresponsive follower.
     /// </param>
@@ -74,12 +78,12 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
     }
 
     /// <summary>
-    /// Returns a snapshot of the applied state. Only a leader sends snapshots, and its log has all committed entries
-    /// that follow.
+    /// Returns a snapshot of the applied state to send to a follower. Only a leader sends snapshots, and its log has
+    /// all committed entries after the snapshot.
     /// </summary>
     /// <remarks>
-    /// The previous snapshot is reused if the log still continues from it and the membership has not changed since. An
-    /// unreachable follower must not cause a new snapshot at every heartbeat.
+    /// The previous snapshot is reused if the log still contains the entries after it and the membership has not
+    /// changed since. Otherwise, an unreachable follower would cause a new snapshot at every heartbeat.
     /// </remarks>
     public Snapshot Next(CoordinationState state, long firstIndex, long membershipIndex)
     {

@@ -7,7 +7,7 @@ namespace Coordinator.Replica;
 /// <summary>Decides when a snapshot is due and tracks it until it is stored.</summary>
 /// <remarks>
 /// Only one snapshot is written at a time. Its chunks are written only after the local log has durably stored the
-/// snapshot's last entry with the same term (rule 8).
+/// snapshot's last entry with the same term (safety rule 8).
 /// </remarks>
 internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer stored, long epoch, long appliedIndex)
 {
@@ -16,8 +16,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private long _writingId;
     private long _lastId;
 
-    // Count the entries that earlier activations applied, because they are redelivered but not applied again.
-    // Otherwise, a database that fails repeatedly would let the log grow without bound.
+    // The number of entries applied since the last snapshot. It includes the entries that earlier activations applied,
+    // because those are not applied (and counted) again. Otherwise, repeated database failures could postpone the
+    // snapshot forever, and the log would grow without bound.
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
     private long _lastBytes = stored.Bytes;
@@ -34,8 +35,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
 
     public bool IsDue => !IsUnderWay && (_isAskedFor || _entries >= EntriesMax || _bytes >= options.SnapshotBytes);
 
-    // Writing a large state costs as much as hundreds of thousands of entries, so write it less often to keep the cost
-    // per entry small.
+    // A snapshot of a large state costs as much as hundreds of thousands of log entries. Take such snapshots less often
+    // to keep the cost per entry small.
     private long EntriesMax =>
         options.SnapshotEntries * Math.Clamp(_lastBytes / ReplicaOptions.SmallSnapshotBytes, 1, ReplicaOptions.SnapshotStretchMax);
 
@@ -50,10 +51,13 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _bytes = 0;
     }
 
-    /// <summary>Starts to write the waiting local snapshot if its last entry is durable.</summary>
+    /// <summary>
+    /// Starts to write the pending snapshot of the local state, if the last entry that the snapshot covers is in the
+    /// stored log.
+    /// </summary>
     /// <param name="durable">
-    /// The stored log. The term must match as well as the index, because the log can still have an obsolete tail while
-    /// the state is ahead of it.
+    /// The stored log. Both the index and the term of the entry must match, because the stored log can still contain a
+    /// conflicting entry at that index.
     /// </param>
     public SnapshotBytes? TryBeginOwn(MemoryStorage durable)
     {
@@ -67,7 +71,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private static bool IsDurable(Snapshot snapshot, MemoryStorage log) => log.TermAt(snapshot.Index) == snapshot.Term;
 
     /// <summary>
-    /// Starts to write a leader's snapshot. It supersedes any local snapshot in progress, whose chunks become garbage.
+    /// Starts to write a snapshot that was received from the leader. Any local snapshot in progress is abandoned, and
+    /// its chunks are no longer used.
     /// </summary>
     public SnapshotBytes? TryBeginInstall(Snapshot install)
     {
@@ -94,7 +99,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     }
 
     /// <summary>
-    /// Abandons a failed write. A local snapshot becomes due again later, and an installation is restarted.
+    /// Abandons a snapshot whose write failed. A snapshot of the local state is taken again when the next one is due.
+    /// The write of a snapshot from the leader is restarted.
     /// </summary>
     public void Failed(long id)
     {

@@ -5,8 +5,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Takes snapshots that are serialized on first use while the state continues to change. A snapshot for sending is
-/// written to one array, whose initial size is slightly larger than the previous snapshot.
+/// Takes snapshots of the replicated state. A snapshot is serialized on first use, while the state continues to change.
+/// A snapshot for a follower is serialized into one array, whose initial size is slightly larger than the previous
+/// snapshot.
 /// </summary>
 internal sealed class SnapshotTaker
 {
@@ -14,10 +15,14 @@ internal sealed class SnapshotTaker
 
     private int _lastBeginning;
 
-    // A size hint only. Any thread that serializes a snapshot can write it.
+    // The size of the last serialized snapshot. It is only a hint for the next buffer size, so any thread can write it
+    // without synchronization.
     private int _lastBytes;
 
-    /// <summary>Freezes the state so that it can be stored in chunks.</summary>
+    /// <summary>
+    /// Captures an immutable view of the replicated state, which can be serialized in chunks while the state continues
+    /// to change.
+    /// </summary>
     public FrozenState Freeze(CoordinationState state)
     {
         FrozenState frozen = state.Freeze((int)RoomFor(_lastBeginning));
@@ -25,7 +30,10 @@ internal sealed class SnapshotTaker
         return frozen;
     }
 
-    /// <summary>Takes a snapshot for sending.</summary>
+    /// <summary>
+    /// Takes a snapshot to send to a follower or to save as a backup. The snapshot is serialized when its data is first
+    /// accessed.
+    /// </summary>
     public Snapshot Take(CoordinationState state)
     {
         FrozenState frozen = Freeze(state);

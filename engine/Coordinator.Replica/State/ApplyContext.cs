@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The context of the entry that is being applied: its index, the log time after its timestamp, and the target for its
-/// effects.
+/// The context of the log entry that is being applied. It contains the entry's index, the log time including the
+/// entry's timestamp, and the object that collects its side effects.
 /// </summary>
 internal readonly record struct ApplyContext(long Index, long LogTimeUs, ApplyEffects Effects)
 {

@@ -4,20 +4,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The side effects of applying entries, in addition to their results. Each apply appends to the lists, and the owner
-/// clears them.
+/// Collects the side effects of applying log entries, in addition to their results. Applying an entry only appends to
+/// the lists, so the caller must clear them.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ApplyEffects
 {
     /// <summary>
-    /// The waits from earlier entries that were granted, timed out, were canceled or ended with their session.
+    /// The waiting acquire requests from earlier entries that were granted, timed out, were canceled or ended with
+    /// their session.
     /// </summary>
     public List<WaitEnded> WaitsEnded { get; } = [];
 
     public List<EndedSession> SessionsEnded { get; } = [];
 
-    /// <summary>The grants that ended involuntarily for a reason other than the end of their session.</summary>
+    /// <summary>
+    /// The grants that were revoked because the maximum hold time passed, the lease expired or an operator forced a
+    /// release. Grants that ended with their session are not listed.
+    /// </summary>
     public List<HoldingEnded> HoldingsEnded { get; } = [];
 
     /// <summary>The holders that were asked to release their grants.</summary>
@@ -32,12 +36,15 @@ public sealed class ApplyEffects
     internal List<Job> JobsChanged { get; } = [];
 
     /// <summary>
-    /// The jobs that were corrected because they waited for a time far ahead of the leader's clock. They are used only
-    /// for logging.
+    /// The jobs whose schedule state was corrected because their due time was far in the future according to the
+    /// leader's clock. This list is used only for logging.
     /// </summary>
     internal List<JobAhead> JobsAhead { get; } = [];
 
-    /// <summary>The sessions that started to follow a job or another schedule of it, or that lost a job.</summary>
+    /// <summary>
+    /// The IDs of the sessions whose job subscriptions changed, because the session registered a job or a new schedule,
+    /// or lost its registration.
+    /// </summary>
     internal List<long> JobsFollowed { get; } = [];
 
     /// <summary>Whether the entry changed the membership, in which case Raft's configuration must be updated.</summary>
@@ -61,9 +68,9 @@ public sealed class ApplyEffects
     }
 }
 
-/// <summary>A wait that has ended.</summary>
-/// <param name="EntryIndex">The log index of the acquire that waited.</param>
-/// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
+/// <summary>A waiting acquire request that has ended.</summary>
+/// <param name="EntryIndex">The log index of the acquire request.</param>
+/// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
 /// <param name="Result">The final result, which is never <see cref="Outcome.Queued"/>.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct WaitEnded(long EntryIndex, long SessionId, long RequestId, CommandResult Result);
@@ -84,10 +91,10 @@ public enum SessionEndReason
     Revoked,
 }
 
-/// <summary>A grant that ended involuntarily.</summary>
-/// <param name="EntryIndex">The log index of the acquire.</param>
+/// <summary>A grant that ended without being released by its holder.</summary>
+/// <param name="EntryIndex">The log index of the acquire request.</param>
 /// <param name="SessionId">The holder's session, or 0 for a lease.</param>
-/// <param name="RequestId">The request ID of the acquire, or 0 if it had none.</param>
+/// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct HoldingEnded(
     HoldingKind Kind,

@@ -3,12 +3,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>The result of one entry's command.</summary>
+/// <summary>The result of applying the command in one log entry.</summary>
 /// <param name="Result">The result. The instance is shared between calls and must not be modified.</param>
 /// <param name="WaitIndex">
-/// The log index of the waiting acquire if the outcome is <see cref="Outcome.Queued"/>, and otherwise 0. A retried
-/// acquire keeps its place in the queue, so this is the index of the first attempt. The wait ends with this value as
-/// its <see cref="WaitEnded.EntryIndex"/>.
+/// If the outcome is <see cref="Outcome.Queued"/>, the log index that identifies the waiting acquire request.
+/// Otherwise, 0. A retried request keeps its place in the queue, so this is the index of the first attempt. When the
+/// wait ends, <see cref="WaitEnded.EntryIndex"/> has the same value.
 /// </param>
 /// <param name="Message">A readable message if the result is an error, and otherwise <see langword="null"/>.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Enforces the access policy that is current at each entry's position in the log (rule 28). The entry that changes the
+/// Enforces the access policy that is current at each entry's position in the log (safety rule 28). The entry that changes the
 /// policy also ends the sessions, waits and grants that the new policy forbids.
 /// </summary>
 public sealed partial class CoordinationState
@@ -17,22 +17,22 @@ public sealed partial class CoordinationState
     internal AuditLog Audit { get; } = new();
 
     /// <summary>
-    /// Checks a command against the policy at this log position, regardless of the policy when it was proposed (rule
-    /// 28).
+    /// Checks a command against the access policy that is in effect when the command is applied. The policy at the time
+    /// when it was proposed does not matter (safety rule 28).
     /// </summary>
     private ErrorCode FindForbidden(Command command) => AccessChecks.Check(Access, command);
 
     /// <summary>
-    /// Returns the owner for a command. Below the feature level for access control, an identity consists of only a
-    /// name.
+    /// Returns the principal that will own the session or lease that a command creates. If the command has no identity,
+    /// as is the case below the feature level for access control, only the caller's name is used.
     /// </summary>
     private Principal OwnerOf(Command command) => command.Identity is not null
         ? Access.PrincipalOf(command.Identity)
         : Access.PrincipalOf(command.Caller, [], isOperator: false);
 
     /// <summary>
-    /// Returns the caller to charge for quotas. Without an enabled policy, callers can be anonymous, and anonymous
-    /// writers are not recorded.
+    /// Returns the principal whose quotas a command counts against. Returns <see langword="null"/> if the feature level
+    /// does not support quotas, or if the caller is anonymous and no access policy is enabled.
     /// </summary>
     private Principal? CallerOf(Command? command) =>
         FeatureLevel >= FeatureLevels.Quotas && command is not null && (Access.IsEnabled || command.Identity is { Name.Length: > 0 })
@@ -51,8 +51,8 @@ public sealed partial class CoordinationState
     private ExceededQuota? FindExceededBySession(Principal owner) => Quotas.FindExceeded(owner, quotas => quotas.CountSession(owner, 1));
 
     /// <summary>
-    /// Returns the owner for a new lease. Below the feature level for access control, snapshots do not store lease
-    /// owners, so a lease is anonymous on all replicas (rule 25).
+    /// Returns the owner for a new lease. Below the feature level for access control, the owner is always anonymous.
+    /// Snapshots at those levels do not store lease owners, and all replicas must have the same state (safety rule 25).
     /// </summary>
     private Principal LeaseOwnerOf(Command command) =>
         FeatureLevel >= FeatureLevels.AccessRights ? OwnerOf(command) : Access.PrincipalOf(identity: null);
@@ -63,7 +63,8 @@ public sealed partial class CoordinationState
         long before = Access.Policy.Version;
         if (put.HasExpectedVersion && put.ExpectedVersion != before)
             return Refuse(ErrorCode.ConditionFailed, $"The access policy is at version {before}, but version {put.ExpectedVersion} was expected.");
-        // Another group assigned this version. The command is either a retry or has been superseded by a later policy.
+        // The policy is being copied from another group, which already assigned its version. If this group has that
+        // version or a later one, the command is either a retry or is outdated.
         if (put.Policy.Version != 0 && put.Policy.Version <= before)
         {
             return put.Policy.Equals(Access.Policy)
@@ -83,7 +84,8 @@ public sealed partial class CoordinationState
                 ErrorCode.InvalidRequest,
                 $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. {remedy} the operator token, which is in the server's data directory.");
         }
-        // Disabling the policy is audited too. The record precedes the records of anything that the change ends.
+        // Write an audit record, also when the change disables the policy. Write it first, so that it precedes the
+        // records of any sessions and keys that the new policy removes.
         if (policy.Enabled || IsRecorded(context))
             Audit.Add(command.Identity, "", new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
         Access.Replace(policy);
@@ -136,21 +138,28 @@ public sealed partial class CoordinationState
         && Holdings.FindLease(renew.Name, renew.LeaseId) is not null && !IsLeaseOfOther(renew.Name, renew.LeaseId, command);
 
     /// <summary>
-    /// Returns whether a command would only renew a lease that its own caller owns. A batched entry without an identity
-    /// can replace such a command, because the lease ends if its owner loses permission first (rule 28).
+    /// Returns whether a command does nothing but renew a lease that its caller owns. Such a command can be combined
+    /// into a batched keep-alive entry, which carries no identities. This is safe because the lease ends if its owner
+    /// loses permission first (safety rule 28).
     /// </summary>
     internal bool OnlyExtends(Command command) => command is { RenewLease: { } renew, SessionId: 0, RequestId: 0 }
         && Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is { } owner
         && (command.Identity is { } who ? owner.Name == who.Name && owner.Is(who.Groups, who.Operator) : owner.Name == command.Caller && owner.Is([], false))
         && FindForbidden(command) == ErrorCode.Ok;
 
-    /// <summary>Returns the result of a renewal after the batched entry that replaced it was applied.</summary>
+    /// <summary>
+    /// Returns the result for a lease renewal that was combined into a batched keep-alive entry, after that entry was
+    /// applied.
+    /// </summary>
     internal CommandResult ResultOfShared(Command renewal) =>
         FindForbidden(renewal) is not ErrorCode.Ok and var forbidden ? new CommandResult { Error = forbidden }
         : Renews(renewal) ? Holdings.ResultOfKeptAlive(renewal.RenewLease)
         : new CommandResult { Error = ErrorCode.LeaseNotFound };
 
-    /// <summary>Returns whether a lease belongs to another owner, in which case it appears not to exist.</summary>
+    /// <summary>
+    /// Returns whether a lease belongs to a different owner than the command's caller. The caller is then treated as if
+    /// the lease did not exist.
+    /// </summary>
     private bool IsLeaseOfOther(string name, long leaseId, Command command) =>
         Holdings.FindLease(name, leaseId) is { } lease && !Access.IsOwn(lease.Lease!.Owner, command.Identity);
 

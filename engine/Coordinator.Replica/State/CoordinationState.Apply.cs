@@ -4,14 +4,16 @@ using Coordinator.Raft;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Applies entries. Each entry first advances log time, then executes its command, and then serves the affected queues.
+/// The part of the replicated state that applies log entries. Each entry first advances log time, then executes its
+/// command, and then grants any freed resources to waiting requests.
 /// </summary>
 public sealed partial class CoordinationState
 {
     private static readonly CommandResult Nothing = new();
 
     /// <summary>
-    /// Applies the entry after <see cref="AppliedIndex"/>, with the wall-clock time that the command carries.
+    /// Applies the next log entry, which must directly follow <see cref="AppliedIndex"/>. Uses the wall-clock time that
+    /// the command carries.
     /// </summary>
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects) =>
         Apply(index, term, stampUs, command, change: null, effects, unixMs: null);
@@ -76,10 +78,13 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Connects a repeated acquire to its wait after the client has moved its request window past it, so that the wait
-    /// keeps its place in the queue (rule 16). Only the response changes: the state and its hash record the rejection,
-    /// as they do in every version.
+    /// Handles a retry of an acquire request that is still waiting, but whose request ID is now considered stale. The
+    /// retry is reported as queued, so that the request keeps its place in the queue (safety rule 16).
     /// </summary>
+    /// <remarks>
+    /// Only the response changes. The replicated state and its hash still record a rejection, as they do in every
+    /// version.
+    /// </remarks>
     private ApplyResult? ResumeWait(Command command) =>
         command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
         && wait.Parts[0].Resource.Kind == acquire.Kind && wait.Parts[0].Resource.Name == acquire.Name
@@ -87,8 +92,9 @@ public sealed partial class CoordinationState
             : null;
 
     /// <summary>
-    /// Updates the wall-clock time. A slightly earlier time is ignored, because a new leader's clock can be a little
-    /// behind. A much earlier time means that the clock was set back, and is accepted.
+    /// Updates the recorded wall-clock time from the time in a log entry. A slightly earlier time is ignored, because a
+    /// new leader's clock can be a little behind. A much earlier time means that the clock was set back, and is
+    /// accepted.
     /// </summary>
     private void NoteTimeOfDay(long toldMs)
     {
@@ -100,7 +106,7 @@ public sealed partial class CoordinationState
 
     /// <summary>
     /// Returns whether <paramref name="command"/> is a retry of a request that has a stored result or is still waiting.
-    /// Applying it would then return <paramref name="result"/> and change nothing (rule 14). Cancellations are
+    /// Applying it would then return <paramref name="result"/> and change nothing (safety rule 14). Cancellations are
     /// idempotent, so they have no stored results.
     /// </summary>
     public bool TryGetStoredResult(Command command, out ApplyResult result)
@@ -122,8 +128,9 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Returns whether a command would only receive its earlier result or a stale-request error. In the second case,
-    /// its wait may still be queued, and the caller must cancel it (rule 16).
+    /// Returns whether a command is a retry of a known request, so that applying it would only return the earlier
+    /// result or <c>RequestIdStale</c>. After <c>RequestIdStale</c>, the original acquire request may still be waiting,
+    /// and the caller must cancel it (safety rule 16).
     /// </summary>
     internal bool KnowsRequestOf(Command command) =>
         command.RequestId < Sessions.Find(command.SessionId)?.Requests.AnsweredBelow || TryGetStoredResult(command, out _);
@@ -135,7 +142,8 @@ public sealed partial class CoordinationState
         (command.CreateSession is { } create && Sessions.FindRepeated(create) is not null)
         || (command.AcquireLease is { } acquire && Holdings.FindRepeated(acquire) is not null);
 
-    // Expires items in (time, ID) order. Nothing is granted until all due items have ended (rule 17).
+    // Ends the sessions, waits, leases and other objects whose deadlines have passed, ordered by deadline and then by
+    // ID. Nothing is granted until all of them have ended (safety rule 17).
     private void EndWhatIsDue(in ApplyContext context)
     {
         while (_due.PeekDue(context.LogTimeUs) is { } item)
@@ -162,7 +170,8 @@ public sealed partial class CoordinationState
 
     private ApplyResult Execute(Command command, in ApplyContext context)
     {
-        // The leader has already validated the command, but the result must not depend on the leader's version.
+        // Validate the command again. The leader has already done so, but it may run a different version, and the
+        // result must not depend on that.
         if (CommandRules.Check(command) is { } refusal)
             return Refuse(refusal.Code, refusal.Message);
         if (command.SessionId != 0)
@@ -177,8 +186,8 @@ public sealed partial class CoordinationState
                 return CreateAccessToken(command, context);
             case Command.OperationOneofCase.EndAccessToken:
                 return EndAccessToken(command, context);
-            // A caller that reuses another owner's nonce gets neither that owner's session or lease nor a second one
-            // with the same nonce.
+            // Reject a request that reuses the nonce of another owner's session or lease. The caller must not receive
+            // that session or lease, and a second one with the same nonce must not be created.
             case Command.OperationOneofCase.CreateSession
                 when Sessions.FindRepeated(command.CreateSession) is { } known && !Access.IsOwn(known.Owner, command.Identity):
             case Command.OperationOneofCase.AcquireLease
@@ -226,8 +235,9 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Executes a command in its session. Another owner's session appears not to exist. Permissions are checked after
-    /// retry detection, so a caller that has since lost a permission still gets the original result (rule 14).
+    /// Executes a command in the session that it specifies. A session of another owner is reported as not found.
+    /// Permissions are checked after retry detection, so a caller that has since lost a permission still gets the
+    /// original result (safety rule 14).
     /// </summary>
     private ApplyResult ExecuteInSession(Command command, in ApplyContext context)
     {
@@ -265,8 +275,8 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    // Rule 14: a retry gets its stored result. A request below the acknowledged ID, or a different operation with a
-    // used ID, is rejected. Only new requests are executed.
+    // Executes a request only if it is new (safety rule 14). A retry gets its stored result. A request is rejected if
+    // the client has already acknowledged its ID, or if the ID was used for a different operation.
     private ApplyResult ExecuteOnce(Session session, Command command, in ApplyContext context)
     {
         RequestTable requests = session.Requests;
@@ -280,13 +290,14 @@ public sealed partial class CoordinationState
         {
             if (!stored.Fingerprint.Matches(fingerprint))
                 return Refuse(ErrorCode.RequestMismatch);
-            // Report the current values of the fields that snapshots do not store with the result.
+            // Some fields of the result are not stored in snapshots. Recompute them from the current state, so that all
+            // replicas return the same result.
             bool isKept = session.FindClaimByRequest(command.RequestId) is { IsKept: true };
             ClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
             return HoldingTable.AsItIs(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
-        // A cancellation stores its result under the acquire, and ending the session stores nothing. Neither needs a
-        // slot.
+        // These two operations store no result of their own, so the limit on open requests does not apply to them. A
+        // cancellation stores its result under the ID of the canceled acquire request.
         bool isStored = command.OperationCase
             is not (Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession);
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
@@ -303,8 +314,8 @@ public sealed partial class CoordinationState
 
     private OperationResult ExecuteInSession(Session session, Command command, in ApplyContext context)
     {
-        // A denial is stored like any other result, so a late retry is not executed after the caller regains permission
-        // (rule 14).
+        // A permission error is stored like any other result. A late retry therefore gets the same error and is not
+        // executed, even if the caller has regained the permission (safety rule 14).
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
             return OperationResult.Refused(forbidden);
         switch (command.OperationCase)
@@ -353,8 +364,8 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Returns whether the session already holds the lock for this run. It then gets the "already held" result with the
-    /// token, because it may have missed the original grant.
+    /// Returns whether the session already holds the lock for this job run. In that case, the session may have missed
+    /// the original response, so it gets the "already held" result with the fencing token.
     /// </summary>
     private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsGoingOn(acquire, out long token)
         && Holdings.Find(HoldingKind.Lock, acquire.Name) is { } resource && session.FirstHoldingOf(resource)?.Claim.Token == token;
@@ -387,7 +398,8 @@ public sealed partial class CoordinationState
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
         if (context.Level < FeatureLevels.TimesOfDay)
             return Recorded(result, command, change, context);
-        // The OldVersion field identifies the affected session, or the token for a lease.
+        // Write one audit record for each released grant. Its OldVersion field holds the ID of the affected session, or
+        // the fencing token if the grant was a lease.
         foreach (ForcedReleaseRecord forced in ForcedReleases.OfEntry(context.Index))
             Record(command, change with { OldVersion = forced.SessionId != 0 ? forced.SessionId : forced.Token }, context);
         return result;
@@ -409,15 +421,16 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    // A transaction's operation results are returned only once, because stored results never contain values (rule 14).
+    // Adds the results of a transaction's individual operations. Only the first response includes them, because the
+    // results that are stored for retries never contain values (safety rule 14).
     private ApplyResult WithOperations(ApplyResult result)
     {
         result.Result.Operations.AddRange(ConfigCommands.TakeOperations());
         return result;
     }
 
-    // A queued acquire can be granted by the same entry if that entry's timestamp or command ended a holder's grant.
-    // The grant is then the result, and the end of the wait also appears in the effects.
+    // An acquire request can be queued and then granted by the same log entry, if that entry also ended the previous
+    // holder's grant. In that case, return the grant as the result. The end of the wait also appears in the effects.
     private static ApplyResult FinalIfEnded(ApplyResult queued, ApplyEffects effects, int waitsBefore)
     {
         for (int i = waitsBefore; i < effects.WaitsEnded.Count; i++)

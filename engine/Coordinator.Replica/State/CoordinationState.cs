@@ -42,11 +42,14 @@ public sealed partial class CoordinationState
         ConfigCommands = new ConfigCommands(Config);
     }
 
-    /// <summary>Creates the state for a bootstrap snapshot.</summary>
+    /// <summary>Creates the initial state of a new group.</summary>
     /// <param name="baseRevision">
-    /// The revision to continue from. It is nonzero in a group that was rebuilt (rule 19).
+    /// The revision to continue from. It is nonzero if the group must not reuse earlier revisions, for example after a
+    /// restore (safety rule 19).
     /// </param>
-    /// <param name="featureLevel">The feature level, which all members of the group must support (rule 25).</param>
+    /// <param name="featureLevel">
+    /// The feature level, which all members of the group must support (safety rule 25).
+    /// </param>
     public static CoordinationState Create(
         StateSettings settings, GroupMembership membership, long index, Term term, long baseRevision = 0,
         int featureLevel = FeatureLevels.Known)
@@ -87,7 +90,7 @@ public sealed partial class CoordinationState
 
     public Term AppliedTerm { get; private set; }
 
-    /// <summary>The group's log time, in microseconds (rule 10).</summary>
+    /// <summary>The group's log time, in microseconds (safety rule 10).</summary>
     public long LogTimeUs { get; private set; }
 
     /// <summary>
@@ -100,7 +103,7 @@ public sealed partial class CoordinationState
     public long Revision => Config.Revision;
 
     /// <summary>
-    /// The feature level, which determines how entries are applied. It is the same on every replica (rule 25).
+    /// The feature level, which determines how entries are applied. It is the same on every replica (safety rule 25).
     /// </summary>
     public int FeatureLevel { get; private set; }
 
@@ -141,7 +144,7 @@ public sealed partial class CoordinationState
 
     /// <summary>
     /// A running hash of all applied entries and their results, which snapshots preserve. It is equal on replicas that
-    /// applied the same log up to the same index (rule 9), and is free to read.
+    /// applied the same log up to the same index (safety rule 9). Reading it requires no computation.
     /// </summary>
     public ulong Hash => _hash.Value;
 
@@ -161,8 +164,8 @@ public sealed partial class CoordinationState
     private ConfigCommands ConfigCommands { get; }
 
     /// <summary>
-    /// Returns <see langword="false"/> if a session exists and belongs to another identity, in which case it must
-    /// appear not to exist. Returns <see langword="true"/> for a missing session.
+    /// Returns whether a caller is allowed to use a session. Returns <see langword="false"/> only if the session exists
+    /// and belongs to another identity, in which case the caller must be treated as if the session did not exist.
     /// </summary>
     public bool IsOwnSession(long sessionId, Identity? who) =>
         Sessions.Find(sessionId) is not { } session || Access.IsOwn(session.Owner, who);
@@ -184,7 +187,7 @@ public sealed partial class CoordinationState
         return ttlUs != 0;
     }
 
-    /// <summary>Finds the long waits.</summary>
+    /// <summary>Finds the acquire requests that have waited long enough to need an operator's attention.</summary>
     /// <param name="nowUs">The current log time, as in <see cref="Query(Contracts.Query, long)"/>.</param>
     public LongWaits FindLongWaits(long nowUs = 0) => LongWaits.Of(Sessions, Math.Max(nowUs, LogTimeUs));
 
@@ -236,17 +239,19 @@ public sealed partial class CoordinationState
         SnapshotHeader.ReadFeatureLevel(SnapshotReader.OpenUnverified(beginning));
 
     /// <summary>
-    /// Reads only the feature level, which is the only readable part of a snapshot from a later level.
+    /// Reads only the feature level from a snapshot. This also works for a snapshot with a higher feature level than
+    /// this version supports.
     /// </summary>
     /// <exception cref="InvalidDataException">The data is not a valid snapshot.</exception>
     public static int ReadFeatureLevel(ReadOnlyMemory<byte> data) =>
         SnapshotHeader.ReadFeatureLevel(SnapshotReader.Open(data));
 
-    /// <summary>
-    /// Computes a hash of the state's full contents, including <see cref="Hash"/> (rule 9). Unlike that running hash,
-    /// it detects contents that no entry produced. It scans the sessions and locks, while the configuration's hash is
-    /// maintained incrementally.
-    /// </summary>
+    /// <summary>Computes a hash of the state's full contents, including <see cref="Hash"/> (safety rule 9).</summary>
+    /// <remarks>
+    /// <see cref="Hash"/> covers only the applied entries and their results, so it cannot detect corrupted or tampered
+    /// contents. This method can. It scans the sessions and locks, but uses an incrementally maintained hash for the
+    /// configuration.
+    /// </remarks>
     public ulong ContentsHash()
     {
         var writer = new SnapshotWriter(output: null);
@@ -268,7 +273,10 @@ public sealed partial class CoordinationState
     }
 }
 
-/// <summary>The starting point of a state, which is either a group's bootstrap or a snapshot.</summary>
+/// <summary>
+/// The values with which a replicated state starts, which come either from the creation of a new group or from a
+/// snapshot.
+/// </summary>
 internal readonly record struct StateOrigin
 {
     public required long Index { get; init; }
@@ -276,7 +284,7 @@ internal readonly record struct StateOrigin
     public required Term Term { get; init; }
 
     /// <summary>
-    /// The revision up to which the history is compacted. Initially, it is the group's base revision (rule 19).
+    /// The revision up to which the history is compacted. Initially, it is the group's base revision (safety rule 19).
     /// </summary>
     public required long CompactedRevision { get; init; }
 

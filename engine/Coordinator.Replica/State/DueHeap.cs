@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// An item that ends at a log time, such as a session or a bounded wait. <see cref="Id"/> is the index of the entry
-/// that created it, so the order by (<see cref="DueUs"/>, <see cref="Id"/>) is total.
+/// An object that expires at a log time, such as a session or a wait with a timeout. <see cref="Id"/> is the index of
+/// the log entry that created it, so sorting by <see cref="DueUs"/> and then by <see cref="Id"/> gives a unique order.
 /// </summary>
 internal abstract class DueItem(long id)
 {

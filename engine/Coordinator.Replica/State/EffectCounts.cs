@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The number of effects of each kind before an entry is applied. The effects that the entry adds are included in the
-/// state hash.
+/// The number of side effects of each kind that were recorded before a log entry is applied. The counts identify the
+/// side effects that the entry adds, which are then included in the state hash.
 /// </summary>
 internal readonly record struct EffectCounts(
     int WaitsEnded, int SessionsEnded, int HoldingsEnded, int ReleasesRequested, int ElectionsChanged, int JobsChanged)

@@ -4,94 +4,122 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The feature levels that this version can apply (rule 25). A group's level is replicated and determines how entries
+/// The feature levels that this version can apply (safety rule 25). A group's level is replicated and determines how entries
 /// are applied, so replicas of different versions never apply an entry differently.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class FeatureLevels
 {
-    /// <summary>Sessions, all kinds of grants, configuration with history, and raising the feature level.</summary>
+    /// <summary>
+    /// The base level, which supports sessions, all kinds of grants, configuration with history, and feature level
+    /// upgrades.
+    /// </summary>
     public const int First = 1;
 
     /// <summary>
-    /// The log carries state hashes, and a replica with a different hash quarantines itself (rule 9).
+    /// The level from which the log carries state hashes. A replica whose hash differs from the majority's quarantines
+    /// itself (safety rule 9).
     /// </summary>
     public const int StateHashInLog = 2;
 
     /// <summary>
-    /// A restored group grants nothing during a grace period, whose end is stored in snapshots (rule 19).
+    /// The level from which a restored group grants no locks during a grace period. Snapshots store the end of that
+    /// period (safety rule 19).
     /// </summary>
     public const int GrantsHeldBack = 3;
 
-    /// <summary>A semaphore's limit can be changed while it is in use.</summary>
+    /// <summary>The level from which a semaphore's limit can be changed while the semaphore is in use.</summary>
     public const int LimitChanges = 4;
 
-    /// <summary>A session can cache an unused lock until another session requests it.</summary>
+    /// <summary>
+    /// The level from which a session can keep an unused lock cached until another session requests it.
+    /// </summary>
     public const int KeptLocks = 5;
 
-    /// <summary>One reader of a lock can hold the right to upgrade.</summary>
+    /// <summary>
+    /// The level from which a reader-writer lock supports an upgradeable read lock, which one reader at a time can
+    /// hold.
+    /// </summary>
     public const int UpgradeableLocks = 6;
 
     /// <summary>
-    /// Access control, which consists of a policy that is checked for every entry and read, access tokens and the audit
-    /// log.
+    /// The level that adds access control: an access policy that is checked for every command and read, access tokens
+    /// and the audit log.
     /// </summary>
     public const int AccessRights = 7;
 
-    /// <summary>An access policy can have quotas, and each key records its writer.</summary>
+    /// <summary>
+    /// The level from which an access policy can have quotas, and each key records the identity that wrote it.
+    /// </summary>
     public const int Quotas = 8;
 
-    /// <summary>Each of a session's holds on one name is released, canceled and downgraded independently.</summary>
+    /// <summary>
+    /// The level from which a session that has acquired the same resource several times can release, cancel and
+    /// downgrade each acquisition independently.
+    /// </summary>
     public const int HoldsApart = 9;
 
     /// <summary>
-    /// A command that releases something is never rejected because the session has too many open requests.
+    /// The level from which a command that releases a resource is never rejected because its session has too many open
+    /// requests.
     /// </summary>
     public const int ReleasesAlwaysPass = 10;
 
     /// <summary>
-    /// The state hash uses an incrementally maintained hash of each session's results instead of the results
-    /// themselves.
+    /// The level from which the state hash includes an incrementally maintained hash of each session's stored request
+    /// results, instead of the results themselves.
     /// </summary>
     public const int ResultsHashedAsStored = 10;
 
-    /// <summary>Each of a session's holds on one name has its own maximum hold time.</summary>
+    /// <summary>The level from which each reentrant acquisition of a lock has its own maximum hold time.</summary>
     public const int HoldTimesApart = 10;
 
-    /// <summary>Without an access policy, administration can be restricted to operators.</summary>
+    /// <summary>
+    /// The level from which administration can be restricted to operators even if no access policy is enabled.
+    /// </summary>
     public const int OperatorsAdminister = 10;
 
-    /// <summary>The audit log distinguishes the operator from other identities with the same name.</summary>
+    /// <summary>
+    /// The level from which the audit log distinguishes the operator from other identities with the same name.
+    /// </summary>
     public const int OperatorsToldApart = 10;
 
-    /// <summary>A lock can have a minimum hold time, which applies regardless of what happens to its holder.</summary>
+    /// <summary>
+    /// The level from which a lock can have a minimum hold time. No other session gets the lock during that time, even
+    /// if the holder releases it or fails.
+    /// </summary>
     public const int LeastHolds = 10;
 
-    /// <summary>Pending lease renewals are batched with session keep-alives.</summary>
+    /// <summary>
+    /// The level from which lease renewals can be combined with session keep-alives into one log entry.
+    /// </summary>
     public const int LeasesKeptAlive = 10;
 
-    /// <summary>Scheduled jobs and the locks for their runs.</summary>
+    /// <summary>The level that adds scheduled jobs and the locks for their runs.</summary>
     public const int Jobs = 10;
 
-    /// <summary>An operator can end the grace period of a restored group early.</summary>
+    /// <summary>The level from which an operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 
     /// <summary>
-    /// A settings rollout has the same permissions as its settings, and silos know which of those settings are secret.
+    /// The level from which the keys of a settings rollout have the same permissions as the settings themselves, and
+    /// silos know which of those settings are secret.
     /// </summary>
     public const int Releases = 10;
 
     /// <summary>
-    /// Entries carry the wall-clock time of their proposal, which is recorded with settings, grants, forced releases
-    /// and audit records. The audit log is kept even without an access policy, and past grants are recorded.
+    /// The level from which log entries carry the wall-clock time of their proposal. That time is recorded with
+    /// settings, grants, forced releases and audit records. From this level, past grants are recorded, and the audit
+    /// log is kept even without an access policy.
     /// </summary>
     public const int TimesOfDay = 10;
 
-    /// <summary>The database stores entries that were written together in one row.</summary>
+    /// <summary>The level from which the database stores log entries that were written together in one row.</summary>
     public const int LogBatches = 10;
 
     /// <summary>
-    /// Other requests can pass a waiting request for several resources, which therefore causes no deadlock (rule 20).
+    /// The level from which other requests can pass a request that waits for several resources, so that the waiting
+    /// request cannot cause a deadlock (safety rule 20).
     /// </summary>
     public const int YieldingReservations = 11;
 
@@ -99,8 +127,8 @@ public static class FeatureLevels
     public const int Known = YieldingReservations;
 
     /// <summary>
-    /// The highest level that the previous release supports. That release can serve a group up to this level, on a
-    /// database without schema migrations of a higher level.
+    /// The highest feature level that the previous product release supports. That release can serve a group up to this
+    /// level, provided that the database schema has not been migrated for a higher level.
     /// </summary>
     public const int KnownBefore = ReleasesAlwaysPass;
 
@@ -136,7 +164,8 @@ public static class FeatureLevels
         $"The group is at feature level {level}, but this version supports only level {supported}. Upgrade this server.";
 
     /// <summary>
-    /// Returns a command as a version at the given level would read it. Such a version treats newer fields as unknown.
+    /// Returns a command as an older version that supports only <paramref name="level"/> would read it. Operations and
+    /// fields that require a higher feature level are removed, because that version would not know them.
     /// </summary>
     internal static Command AsReadAt(int level, Command command)
     {

@@ -4,7 +4,7 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// The result of an operation as it is stored for retries. It contains the outcome, token, revision and version, but
-/// never values (rule 14).
+/// never values (safety rule 14).
 /// </summary>
 internal readonly record struct OperationResult(
     ErrorCode Error,
@@ -29,9 +29,9 @@ internal readonly record struct OperationResult(
 
     public static OperationResult Exceeds(ExceededQuota quota) => new(ErrorCode.QuotaExceeded, Outcome.None, Quota: quota);
 
-    /// <summary>Creates the result of a cancellation.</summary>
+    /// <summary>Creates the result for a canceled acquire request.</summary>
     /// <param name="tokenGivenBack">
-    /// The token of the grant that the cancellation released, or 0 if there was none.
+    /// The fencing token of the grant that the cancellation released, or 0 if the request had not been granted.
     /// </param>
     public static OperationResult Cancelled(long tokenGivenBack = 0) =>
         new(ErrorCode.Ok, Outcome.Cancelled, tokenGivenBack);
@@ -77,16 +77,17 @@ internal readonly record struct OperationResult(
         return result;
     }
 
-    /// <summary>Converts the result.</summary>
+    /// <summary>Converts this result to an <see cref="ApplyResult"/> and adds the error message, if any.</summary>
     /// <param name="waitIndex">
-    /// The index of the acquire. It is ignored unless the outcome is <see cref="Outcome.Queued"/>.
+    /// The log index of the acquire request. It is ignored unless the outcome is <see cref="Outcome.Queued"/>.
     /// </param>
     public ApplyResult ToApplyResult(long waitIndex = 0) => new(
         ToCommandResult(),
         Outcome == Outcome.Queued ? waitIndex : 0,
         Error == ErrorCode.Ok ? null : Message());
 
-    // A token of 0 means that the session is waiting through another request instead of holding the lock.
+    // For `LockAlreadyHeld`, a fencing token of 0 means that the session does not hold the lock yet, but is waiting for
+    // it in another request.
     private string Message() => Error == ErrorCode.LockAlreadyHeld && Token == 0
         ? "This session is already waiting for the resource in another request."
         : Quota is not null ? QuotaRules.Describe(Quota)

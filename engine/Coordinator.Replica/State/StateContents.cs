@@ -23,18 +23,19 @@ public sealed record StateContents
 
     public required long CompactedRevision { get; init; }
 
-    /// <summary>The log time at which the grace period ends, or 0 if there is none.</summary>
+    /// <summary>The log time at which the grace period after a restore ends, or 0 if there is none.</summary>
     public required long HeldBackUntilUs { get; init; }
 
     /// <summary>
-    /// How long a holder can still act on a grant after its last renewal. This is the longest session or lease TTL plus
-    /// the longest lock delay. It covers only this state, and later grants may have had longer times.
+    /// The longest time for which a holder can still use a grant after its last renewal. This is the longest session or
+    /// lease TTL plus the longest lock delay. It covers only the grants in this state, and grants that were made later
+    /// may have had longer times.
     /// </summary>
     public required long LongestHoldUs { get; init; }
 
     /// <summary>
-    /// The same as <see cref="LongestHoldUs"/>, except that a lease counts only with its remaining time. This bound is valid
-    /// only if the state contains every renewal.
+    /// The same as <see cref="LongestHoldUs"/>, except that a lease counts with its remaining time instead of its full
+    /// TTL. This bound is valid only if no lease was renewed after this state was saved.
     /// </summary>
     public long RemainingHoldUs { get; init; }
 
@@ -77,7 +78,8 @@ public sealed record StateContents
         return null;
     }
 
-    // A longer delay comes from a minimum hold time, whose holder has already stopped using the resource.
+    // The upper bound for the delays that count as time in which a holder may still be active. A longer delay can only
+    // come from a minimum hold time, whose holder has already stopped using the resource.
     private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
     private static long LongestHold(CoordinationState state, List<Claim> claims, Func<Claim, long> leaseUs)
@@ -97,8 +99,8 @@ public sealed record StateContents
             foreach (Resource resource in state.Holdings.Of(kind).All())
                 longestUs = Math.Max(longestUs, resource.Delay is { } delay ? Math.Min(delay.DueUs - state.LogTimeUs, LockDelayMaxUs) : 0);
         }
-        // If the saved group was itself in a grace period, the holders from before that restore can be active until it
-        // ends.
+        // If the saved group was itself in the grace period after a restore, the holders from before that restore can
+        // be active until that period ends.
         return Math.Max(longestUs, state.Holdings.HeldBackUntilUs == 0 ? 0 : state.Holdings.HeldBackUntilUs - state.LogTimeUs);
     }
 }

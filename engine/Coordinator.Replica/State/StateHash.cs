@@ -5,7 +5,7 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// A 64-bit hash of a sequence of numbers, strings and bytes. Unlike the runtime's hash codes, it is the same in every
-/// process and on every machine. It detects accidental differences between replicas (rule 9) and is not
+/// process and on every machine. It detects accidental differences between replicas (safety rule 9) and is not
 /// collision-resistant.
 /// </summary>
 internal struct StateHash(ulong value)

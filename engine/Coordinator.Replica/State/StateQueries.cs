@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Serves queries from a state. Durations are in log time and are measured to the current time, because the last entry
-/// can be old. Every response includes the log position that it reflects.
+/// Serves queries from the replicated state. Durations are measured up to the current log time instead of the timestamp
+/// of the last entry, which can be old. Every response includes the log position that it reflects.
 /// </summary>
 internal static class StateQueries
 {
@@ -84,7 +84,7 @@ internal static class StateQueries
     {
         if (HoldingQueries.FindWait(state, query) is not { } claim)
             return Refuse(answer, ErrorCode.NotWaiting);
-        // All resources must fit in one response, so they share the size limit.
+        // All resources of the waiting request must fit in one response, so divide the size limit among them.
         foreach (ClaimPart part in claim.Parts)
             answer.Locks.Add(HoldingQueries.Describe(part.Resource, nowUs, upTo: claim, HoldingQueries.BytesMax / claim.Parts.Count));
         return answer;
@@ -147,15 +147,16 @@ internal static class StateQueries
         {
             SessionId = session.Id,
             TtlUs = session.TtlUs,
-            // A keep-alive uses the leader's clock, which a follower may know late. Never report more than the TTL.
+            // The session deadline is based on the leader's clock, and a follower's view of that clock can lag. Never
+            // report more remaining time than the TTL.
             RemainingUs = Math.Clamp(session.DueUs - nowUs, 0, session.TtlUs),
             Metadata = session.Metadata,
             Caller = session.Owner.Name,
             Waiting = session.Waits.Count,
             AgeUs = nowUs - session.CreatedUs,
         };
-        // Sort the names, because the list's order is not part of the state and differs on a replica that loaded a
-        // snapshot.
+        // Sort the lock names, because the order of the session's grants can differ between replicas, for example after
+        // one of them loaded a snapshot.
         var names = new List<string>(session.Holdings.Count);
         foreach (Claim holding in session.Holdings)
         {

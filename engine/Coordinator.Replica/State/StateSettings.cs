@@ -21,8 +21,8 @@ public sealed record StateSettings
     public int HoldingsPerSession { get; init; } = 1024;
 
     /// <summary>
-    /// The maximum number of stored results and waits in one session's request table. From
-    /// <see cref="FeatureLevels.ReleasesAlwaysPass"/>, releases and downgrades do not count.
+    /// The maximum number of stored results and waiting requests in one session's request table. From feature level
+    /// <see cref="FeatureLevels.ReleasesAlwaysPass"/>, release and downgrade requests do not count.
     /// </summary>
     public int OpenRequestsPerSession { get; init; } = 1024;
 
@@ -51,16 +51,16 @@ public sealed record StateSettings
 
     public int LeasesMax { get; init; } = 100_000;
 
-    /// <summary>The maximum number of reentrant holds that a session can have on one lock.</summary>
+    /// <summary>The maximum number of times that a session can hold the same lock reentrantly.</summary>
     public int ReentriesPerHolding { get; init; } = 1024;
 
     /// <summary>The number of forced releases that are retained.</summary>
     public int ForcedReleasesKept { get; init; } = 1000;
 
     /// <summary>
-    /// Whether only the operator can administer the cluster while no access policy is enabled. Other admitted callers
-    /// can do everything else. This applies to groups created at level 10 or later. In older groups, all callers can
-    /// still administer.
+    /// Whether only the operator can administer the cluster while no access policy is enabled. Other callers can still
+    /// do everything else. This setting applies to groups that were created at feature level 10 or later. In older
+    /// groups, all callers can administer the cluster.
     /// </summary>
     public bool OperatorsAdminister { get; init; }
 

@@ -3,8 +3,9 @@ using System.Text;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Estimates the snapshot size of sessions, their requests, and all grants and waits. The estimate is not part of the
-/// replicated state. When an item ends, exactly the amount that was counted for it is subtracted.
+/// Estimates how many bytes the sessions, stored request results, grants, waits and jobs take in a snapshot. The
+/// estimate is not part of the replicated state. When an object is removed, exactly the amount that was counted for it
+/// is subtracted.
 /// </summary>
 internal sealed class StateSize
 {
@@ -23,7 +24,9 @@ internal sealed class StateSize
 
     public void Count(Session session) => Count(session, SessionBytes + Of(session.Metadata) + Of(session.Owner));
 
-    /// <summary>Counts a claim, or recounts it after a change.</summary>
+    /// <summary>
+    /// Adds the size of a granted or waiting acquire request to the estimate, or updates that size after a change.
+    /// </summary>
     public void Count(Claim claim)
     {
         int bytes = ClaimBytes + Of(claim.Label) + Of(claim.TraceId) + Of(claim.Value) + (claim.Lease is { } lease ? Of(lease.Owner) : 0);
@@ -34,7 +37,7 @@ internal sealed class StateSize
         Count(claim, bytes);
     }
 
-    /// <summary>Counts a job, or recounts it after a change.</summary>
+    /// <summary>Adds the size of a job to the estimate, or updates that size after a change.</summary>
     public void Count(Job job)
     {
         int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "") + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
@@ -44,14 +47,14 @@ internal sealed class StateSize
         Count(job, bytes);
     }
 
-    /// <summary>Counts a resource.</summary>
+    /// <summary>Updates the size estimate when a resource is added or removed.</summary>
     /// <param name="times">1 if the resource is added, or -1 if it is removed.</param>
     public void Count(Resource resource, int times) => Bytes += times * (ResourceBytes + Of(resource.Name));
 
     public void Forget(DueItem ended) => Count(ended, 0);
 
-    /// <summary>Counts stored requests.</summary>
-    /// <param name="added">The number of added requests, which is negative for removals.</param>
+    /// <summary>Updates the size estimate when request results are stored or removed.</summary>
+    /// <param name="added">The number of added results, which is negative for removals.</param>
     public void CountRequests(int added) => Bytes += (long)added * RequestBytes;
 
     private void Count(DueItem item, int bytes)

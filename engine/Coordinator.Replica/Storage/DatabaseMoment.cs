@@ -13,8 +13,8 @@ namespace Coordinator.Replica.Storage;
 public readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)
 {
     /// <summary>
-    /// Identifies the physical rows of the cluster, or is 0 if unknown. A logical copy, such as a restored dump, has another
-    /// origin even on the same server and timeline.
+    /// Identifies the physical copy of the cluster's database rows, or is 0 if unknown. A logical copy, such as a
+    /// restored dump, has a different value even on the same PostgreSQL server and timeline.
     /// </summary>
     public long Origin { get; init; }
 

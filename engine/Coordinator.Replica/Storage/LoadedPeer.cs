@@ -6,16 +6,20 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
-/// All stored data of a peer, read after its activation committed (rule 2) and verified against its checksums.
+/// All stored data of a peer. It is read after the peer's new epoch was committed (safety rule 2), and is verified
+/// against its checksums.
 /// </summary>
 /// <param name="StorageId">
-/// A random ID that is assigned at bootstrap and listed in the replicated membership (rule 1).
+/// A random ID that is assigned when the peer's storage is created and is listed in the replicated membership (safety
+/// rule 1).
 /// </param>
 /// <param name="Snapshot">
-/// The snapshot's data, index and term. The membership is inside the data. Every peer has a snapshot from bootstrap on.
+/// The snapshot's data, index and term. The data includes the membership. Every peer has a snapshot from its creation
+/// on.
 /// </param>
 /// <param name="Entries">
-/// Consecutive entries. They can start at or before the snapshot's index if a tail is retained for slow followers.
+/// The consecutive log entries. They can start at or before the snapshot's index if older entries were retained for
+/// slow followers.
 /// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LoadedPeer(
@@ -27,10 +31,10 @@ public sealed record LoadedPeer(
     StoredSnapshot Snapshot,
     IReadOnlyList<Entry> Entries)
 {
-    /// <summary>The progress of the other peers' storage that this peer has seen.</summary>
+    /// <summary>The latest epoch and write sequence number that this peer has seen from each other peer.</summary>
     public IReadOnlyList<PeerSighting> Sightings { get; init; } = [];
 
-    /// <summary>The position of the database from which the data was read.</summary>
+    /// <summary>The PostgreSQL timeline and write-ahead log position at which the data was read.</summary>
     public DatabaseMoment Moment { get; init; }
 
     /// <summary>

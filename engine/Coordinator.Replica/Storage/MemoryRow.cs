@@ -33,7 +33,7 @@ internal class MemoryRow
     };
 
     /// <summary>
-    /// Applies a write. The caller is responsible for checking that the write is allowed (rules 3 and 8).
+    /// Applies a write. The caller is responsible for checking that the write is allowed (safety rules 3 and 8).
     /// </summary>
     public void Apply(PeerWrite write)
     {
@@ -61,7 +61,7 @@ internal class MemoryRow
         return data.Length;
     }
 
-    /// <summary>Removes the snapshots that no write can switch to anymore.</summary>
+    /// <summary>Removes the snapshots that are older than the current snapshot, <paramref name="inForce"/>.</summary>
     public void KeepOnly(SnapshotPointer inForce)
     {
         foreach ((long Epoch, long Id) chunk in Chunks.Keys.Where(chunk => chunk.CompareTo((inForce.Epoch, inForce.Id)) < 0).ToArray())

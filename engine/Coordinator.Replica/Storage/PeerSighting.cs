@@ -3,6 +3,6 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>The progress of another peer's storage, as that peer reported it.</summary>
+/// <summary>The latest storage position (epoch and write sequence number) that another peer has reported.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct PeerSighting(PeerId Peer, StorageMark Mark);

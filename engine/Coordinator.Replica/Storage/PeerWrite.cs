@@ -3,10 +3,14 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.Storage;
 
-/// <summary>One atomic, fenced write of a peer's hard state, log tail, snapshot pointer and compaction.</summary>
+/// <summary>
+/// One atomic write to a peer's storage. It can update the hard state, append entries, switch to a new snapshot and
+/// compact the log.
+/// </summary>
 /// <remarks>
-/// It succeeds only if the row has this <see cref="Epoch"/> and <c>write_seq = WriteSeq - 1</c>. The term and commit
-/// index must not decrease, and the vote must not change within a term (rule 3).
+/// The write is fenced, which means that it succeeds only if the peer's row has this <see cref="Epoch"/> and
+/// <c>write_seq = WriteSeq - 1</c>. The term and commit index must not decrease, and the vote must not change within a
+/// term (safety rule 3).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerWrite
@@ -28,7 +32,10 @@ public sealed record PeerWrite
     /// </summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 
-    /// <summary>Switches the peer to a snapshot whose chunks have been written under (epoch, snapshot id).</summary>
+    /// <summary>
+    /// The snapshot that becomes the peer's current snapshot, or <see langword="null"/> to keep the existing one. Its
+    /// chunks must already be stored.
+    /// </summary>
     public SnapshotPointer? Snapshot { get; init; }
 
     /// <summary>
@@ -38,7 +45,7 @@ public sealed record PeerWrite
     public bool ReplaceLog { get; init; }
 
     /// <summary>
-    /// The new record of the other peers' storage progress, or <see langword="null"/> to keep the stored record.
+    /// The latest storage positions seen from the other peers, or <see langword="null"/> to keep the stored values.
     /// </summary>
     public IReadOnlyList<PeerSighting>? Sightings { get; init; }
 
@@ -49,7 +56,10 @@ public sealed record PeerWrite
     public long CompactThrough { get; init; }
 }
 
-/// <summary>Identifies a stored snapshot. A single fenced write switches to it.</summary>
+/// <summary>
+/// Identifies a stored snapshot. The snapshot takes effect when a <see cref="PeerWrite"/> stores this pointer in the
+/// peer's row.
+/// </summary>
 /// <param name="Epoch">The epoch of the activation that wrote the chunks.</param>
 /// <param name="Id">A sequence number within the activation.</param>
 /// <param name="Chunks">The number of chunks.</param>
@@ -57,7 +67,7 @@ public sealed record PeerWrite
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SnapshotPointer(long Epoch, long Id, long Index, Term Term, int Chunks, long Bytes)
 {
-    /// <summary>The size of every chunk except the last (rule 8).</summary>
+    /// <summary>The size of every chunk except the last (safety rule 8).</summary>
     public const int ChunkBytes = 1024 * 1024;
 
     /// <summary>Returns the number of chunks needed for <paramref name="bytes"/> bytes.</summary>

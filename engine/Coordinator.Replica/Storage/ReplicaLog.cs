@@ -3,12 +3,12 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Raft's view of a peer's storage. It consists of the mirror of the durable log and a snapshot that is taken when one
-/// must be sent.
+/// Raft's view of a peer's storage. It consists of an in-memory copy of the durable log, and a snapshot that is taken
+/// on demand when one must be sent.
 /// </summary>
 /// <remarks>
-/// The stored snapshot is not used, because it would have to stay in memory next to the state and may lack a member
-/// that joined later.
+/// The stored snapshot is not used, because it would have to stay in memory in addition to the state, and may not list
+/// a member that joined later.
 /// </remarks>
 internal sealed class ReplicaLog(MemoryStorage mirror, Func<Snapshot> take) : IRaftStorage
 {

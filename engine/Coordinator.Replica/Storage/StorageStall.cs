@@ -1,10 +1,13 @@
 namespace Coordinator.Replica;
 
-/// <summary>Measures how long a leader's storage has not responded.</summary>
+/// <summary>
+/// Measures how long a leader's database has been unresponsive, and decides when the leader must give up its
+/// leadership.
+/// </summary>
 /// <remarks>
-/// The other peers can commit without the leader's write, so a stall could last indefinitely. However, the leader
-/// cannot confirm reads, and its unwritten data keeps growing. A stalled leader therefore blocks the group for at most
-/// twice the budget.
+/// The other peers can commit entries without the leader's write, so Raft alone would never replace this leader.
+/// However, the leader cannot confirm reads, and its unwritten data keeps growing. This class limits the stall to twice
+/// the time that <c>StorageBudgetElections</c> allows.
 /// </remarks>
 internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
 {
@@ -15,15 +18,16 @@ internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
     public void WriteBegins() => _writeBegunUs = replica.NowUs;
 
     /// <summary>
-    /// Returns the longer of the pending write's age and the time since the last epoch confirmation. A write-ahead log
-    /// that cannot be flushed stalls writes but not reads.
+    /// Returns how long the database has been unresponsive. This is the age of the in-flight write or the time since
+    /// the database last confirmed the epoch, whichever is longer. Both are needed, because a write-ahead log that
+    /// cannot be flushed stalls writes but not reads.
     /// </summary>
     public long LastsUs() =>
         Math.Max(replica.Writes.InFlight is null ? 0 : replica.NowUs - _writeBegunUs, replica.NowUs - epochs.ConfirmedUs);
 
     /// <summary>
-    /// Returns whether the leader should transfer leadership now. Called once per tick. After a process pause, the
-    /// storage gets one more tick to respond.
+    /// Returns whether the leader should transfer leadership now because its database is unresponsive. Called once per
+    /// tick. If this process was paused, the database gets one more tick to respond.
     /// </summary>
     public bool TryTransfer(long sinceLastTickUs)
     {
@@ -35,8 +39,8 @@ internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
     }
 
     /// <summary>
-    /// Returns whether the transfer failed to complete in time. The leader then stops its heartbeats, so that the other
-    /// peers elect a new leader.
+    /// Returns whether the database has been unresponsive for so long that a leadership transfer must have failed. The
+    /// leader then stops its heartbeats, so that the other peers elect a new leader.
     /// </summary>
     public bool IsHopeless() => HasUsed(2);
 

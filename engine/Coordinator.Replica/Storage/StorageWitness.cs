@@ -3,38 +3,41 @@ using System.ComponentModel;
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
-/// The durability marker, which records a peer's storage progress outside its database. It is a file on the silo, or in
-/// the Orleans host, a row in the grain directory's database.
+/// The contents of the durability marker, which records a peer's storage position outside its database so that a
+/// rollback can be detected. The marker is a file on the silo or, in the Orleans host, a row in the grain directory's
+/// database.
 /// </summary>
-/// <remarks>The marker is durable before the activation that it names sends any promise.</remarks>
+/// <remarks>An activation is recorded in the marker before it sends any vote or acknowledgment.</remarks>
 /// <param name="Moment">The database position when that activation started.</param>
 /// <param name="Verdict">A description of a detected rollback, or <see langword="null"/> if none was detected.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, string? Verdict = null)
 {
-    /// <summary>The name of the durability marker in a verdict.</summary>
+    /// <summary>The phrase that refers to the durability marker in messages about a rollback.</summary>
     public const string Title = "the durability marker";
 
     /// <summary>
-    /// Returns the verdict for storage that is behind the progress that the durability marker recorded.
+    /// Returns the rollback message for storage that is behind the position that the durability marker recorded.
     /// </summary>
     public static string Against(StorageMark stored, StorageMark seen) =>
         $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, but {Title} records activation {seen.Epoch} and write {seen.WriteSeq}.";
 }
 
-/// <summary>The data with which an activation verifies its storage.</summary>
+/// <summary>The data with which an activation checks that its storage was not rolled back.</summary>
 /// <param name="File">
 /// The durability marker as it was read before the activation, or <see langword="null"/> if there is none.
 /// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record StorageEvidence(StorageWitness? File)
 {
-    /// <summary>Whether an operator has declared the database trustworthy, in which case nothing is compared.</summary>
+    /// <summary>
+    /// Whether an operator has declared the database trustworthy, in which case the rollback check is skipped.
+    /// </summary>
     public bool IsTrusted { get; init; }
 
     /// <summary>
-    /// Whether the other peers use the same database. They are then not queried, because their records would have been
-    /// rolled back too.
+    /// Whether the other peers use the same database as this peer. If so, the rollback check does not query them,
+    /// because their records would have been rolled back too.
     /// </summary>
     public bool IsShared { get; init; }
 
@@ -45,8 +48,9 @@ public sealed record StorageEvidence(StorageWitness? File)
     /// none.
     /// </summary>
     /// <remarks>
-    /// The marker's epoch is durable before that activation participates, so a row from before it is always detected.
-    /// The marker's write_seq can lag.
+    /// An activation's epoch is written to the marker before the activation takes part in Raft, so a rollback to an
+    /// earlier epoch is always detected. The marker's write sequence number can lag, so the loss of only the latest
+    /// writes may not be.
     /// </remarks>
     public string? VerdictOn(LoadedPeer loaded)
     {

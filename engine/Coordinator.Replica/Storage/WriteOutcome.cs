@@ -4,7 +4,7 @@ namespace Coordinator.Replica.Storage;
 
 /// <summary>
 /// The outcome of a <see cref="PeerWrite"/>. After any outcome except <see cref="Committed"/>, the peer must reactivate
-/// before it uses its storage again (rule 4).
+/// before it uses its storage again (safety rule 4).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum WriteOutcome

@@ -4,10 +4,12 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>Batches the data that Raft needs persisted, with one write in flight at a time (rule 3).</summary>
+/// <summary>
+/// Batches the data that Raft needs persisted into storage writes, with one write in flight at a time (safety rule 3).
+/// </summary>
 /// <remarks>
-/// A deferred message is released only after all preceding data has been committed (rule 5). A vote, vote request or
-/// acknowledgment therefore never depends on state that a restart could lose.
+/// A message that depends on stored data is released only after all preceding data has been committed (safety rule 5).
+/// A vote, vote request or acknowledgment therefore never depends on state that a restart could lose.
 /// </remarks>
 internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sightings sightings, ReplicaOptions options)
 {
@@ -34,8 +36,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public long AcknowledgedWriteSeq { get; private set; } = loaded.WriteSeq;
 
     /// <summary>
-    /// The sequence number of the last committed write that contains a promise, and not only a commit index or
-    /// sightings. After loading, it is the last stored write.
+    /// The sequence number of the last committed write that stored a term, vote, entries or snapshot. Writes of only
+    /// the commit index or other peers' positions do not count. After loading, it is the number of the last stored
+    /// write.
     /// </summary>
     public long PromisedWriteSeq { get; private set; } = loaded.WriteSeq;
 
@@ -43,7 +46,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public long DurableLastIndex { get; private set; } =
         loaded.Entries.Count > 0 ? loaded.Entries[^1].Index : loaded.Snapshot.Pointer.Index;
 
-    /// <summary>The stored commit index, which is the one that would be known after a restart.</summary>
+    /// <summary>The commit index in storage, which the replica would start from after a restart.</summary>
     public long StoredCommitIndex => _stored.Commit;
 
     /// <summary>The size of the entries that are not yet durable locally.</summary>
@@ -51,7 +54,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 
     public SnapshotPointer SnapshotInForce => _pointerInForce!;
 
-    /// <summary>A leader's snapshot whose chunks must be written before any later data.</summary>
+    /// <summary>
+    /// The snapshot from the leader that is being installed, or <see langword="null"/> if there is none. Its chunks
+    /// must be written before any later data.
+    /// </summary>
     public Snapshot? Installing => _install;
 
     /// <summary>
@@ -60,12 +66,15 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     /// </summary>
     public bool IsInstallPrepared => _install is not null && ReferenceEquals((_prepared ?? _inFlightSnapshot)?.Snapshot, _install);
 
-    /// <summary>Adds the data of a StorageAppend message.</summary>
+    /// <summary>
+    /// Adds the entries, hard state and snapshot of a <c>StorageAppend</c> message to the next write.
+    /// </summary>
     public void Add(Message append, long nowUs)
     {
         if (append.Snapshot is { } snapshot)
         {
-            // The pending entries either precede the snapshot or conflict with it.
+            // Discard the entries that have not been written yet. The leader's snapshot either includes them or
+            // conflicts with them.
             foreach (Entry entry in _pending)
                 UnwrittenBytes -= SizeOf(entry);
             _pending.Clear();
@@ -95,8 +104,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     }
 
     /// <summary>
-    /// The first index that a follower needs after its snapshot. If that entry were compacted, the follower would
-    /// receive one snapshot after another for as long as the write load is high.
+    /// The first log index that a follower still needs after it has installed its snapshot. Compaction must keep that
+    /// entry. Otherwise, the follower would receive one snapshot after another for as long as the write load is high.
     /// </summary>
     public long NeededFrom { get; set; } = long.MaxValue;
 
@@ -104,7 +113,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public bool IsSwitching => _inFlightSnapshot is not null;
 
     /// <summary>
-    /// Sets how far the log is compacted below a snapshot. Each write then removes a part of that prefix.
+    /// Sets the index up to which the log is compacted after a snapshot. The following writes remove those entries
+    /// gradually.
     /// </summary>
     private void SetCompactTarget(long snapshotIndex)
     {
@@ -158,9 +168,10 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     }
 
     /// <summary>
-    /// Handles a committed write by updating the mirror and releasing the messages that waited for it.
+    /// Handles a committed write by updating the in-memory copy of the log and releasing the messages that waited for
+    /// the write.
     /// </summary>
-    /// <returns>The snapshot that this write switched to, if any.</returns>
+    /// <returns>The snapshot that this write made current, if any.</returns>
     public PreparedSnapshot? Committed(List<DeferredMessage> released)
     {
         PeerWrite write = InFlight ?? throw new InvalidOperationException("No write is in flight.");
@@ -195,8 +206,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         loaded.Entries.Count > 0 ? loaded.Entries[0].Index : loaded.Snapshot.Pointer.Index + 1;
 
     /// <summary>
-    /// Returns the last index that is not retained for slow followers, given the limits on the count and size of the
-    /// entries before the snapshot.
+    /// Returns the highest index that can be compacted while the newest entries before the snapshot are retained for
+    /// slow followers. At most <paramref name="entriesMax"/> entries and <paramref name="bytesMax"/> bytes are
+    /// retained.
     /// </summary>
     private static long BeforeTail(MemoryStorage log, long snapshotIndex, long entriesMax, long bytesMax)
     {
@@ -212,8 +224,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     }
 
     /// <summary>
-    /// Returns the index through which the next write compacts. A write removes more than it adds, or the log would
-    /// keep growing under large writes.
+    /// Returns the index up to which the next write compacts the log, or 0 if no compaction is due. A write must be
+    /// able to remove more data than it adds. Otherwise, the log would keep growing under a high write load.
     /// </summary>
     private long NextCompaction()
     {
@@ -227,7 +239,7 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         return through;
     }
 
-    /// <summary>Returns the commit index to write, which never exceeds the last stored index (rule 8).</summary>
+    /// <summary>Returns the commit index to write, which never exceeds the last stored index (safety rule 8).</summary>
     private long WantedCommit()
     {
         long lastAfter = _pending.Count > 0 ? _pending[^1].Index : _install?.Index ?? DurableLastIndex;
@@ -292,9 +304,12 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 }
 
 /// <summary>
-/// A message that waits for a write. It is addressed either to another peer or to the local Raft node.
+/// A message that is delivered only after a storage write has committed. It is addressed either to another peer or to
+/// the local Raft node.
 /// </summary>
 internal readonly record struct DeferredMessage(Envelope? Remote, Message? Local);
 
-/// <summary>A snapshot whose chunks are stored.</summary>
+/// <summary>
+/// A snapshot whose chunks have been written to storage, so that the next write can make it the current snapshot.
+/// </summary>
 internal sealed record PreparedSnapshot(Snapshot Snapshot, SnapshotPointer Pointer);

@@ -3,18 +3,21 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Serves one watch of a client connection in a simulated silo, by submitting one ticket after another as a real silo
-/// does.
+/// Serves one client watch in a simulated silo. Like a real silo, it repeatedly requests the next batch of events from
+/// the replica and sends it to the client.
 /// </summary>
 /// <remarks>
-/// Each ticket starts where the last page ended. After the first page, only the client, a closed connection or an error
-/// from the cluster ends the watch.
+/// Each request starts where the previous batch ended. After the first batch, the watch ends only if the client cancels
+/// it, the connection closes or the cluster returns an error.
 /// </remarks>
 internal abstract class ServedWatch(Watch watch, long nowUs)
 {
     private const long RetryUs = 50_000;
 
-    /// <summary>How long the watch waits for a leader before its first page.</summary>
+    /// <summary>
+    /// The time for which a new watch waits for a leader before it fails, in microseconds. It applies only until the
+    /// first batch of events is delivered.
+    /// </summary>
     private const long LeaderTimeoutUs = 5_000_000;
 
     private readonly WatchPosition _position = new(watch);
@@ -36,7 +39,10 @@ internal abstract class ServedWatch(Watch watch, long nowUs)
 
     protected abstract long NowUs { get; }
 
-    /// <summary>Submits a ticket, whose page must be reported through <see cref="Answered"/>.</summary>
+    /// <summary>
+    /// Submits a request for the next batch of watch events to the replica. The implementation must pass the resulting
+    /// batch to <see cref="Answered"/>.
+    /// </summary>
     protected abstract WatchTicket Submit(Watch next);
 
     protected abstract void Forget(WatchTicket ticket);

@@ -4,29 +4,33 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Serves watches page by page from the local state. A watcher never receives data that it is not allowed to read, and
-/// never misses a change after its position (rules 22 and 28).
+/// Serves watches from the local replicated state, one batch of events per request. A watcher never receives data that
+/// it is not allowed to read, and never misses a change after its position (safety rules 22 and 28).
 /// </summary>
 internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Quiescence quiescence, LogTime time)
 {
     private readonly WatchHub _waiting = new(replica.Options);
     private readonly List<WatchTicket> _taken = [];
 
-    /// <summary>Whether an access policy was applied since the parked watches were last checked.</summary>
+    /// <summary>
+    /// Whether the access policy has changed since the permissions of the waiting watches were last checked.
+    /// </summary>
     private bool _accessChanged;
 
     /// <summary>
-    /// Caches this turn's pages for identical watches at the same revision, so that 100,000 watchers of one key share
-    /// one read.
+    /// Caches the batches of events that were just built, so that identical watches at the same revision share one
+    /// batch. For example, 100,000 watchers of one key cause only one read.
     /// </summary>
     private readonly Dictionary<(string, bool, long, bool), WatchPage> _sharedPages = [];
 
-    /// <summary>The number of watches that are parked or in a read round.</summary>
+    /// <summary>
+    /// The number of watches that are waiting for a change, or for a quorum to confirm their starting position.
+    /// </summary>
     public int OpenCount => _waiting.OpenCount;
 
     /// <summary>
-    /// Requests the next page of a watch. The ticket completes as soon as there is a change to report, or with a
-    /// progress mark after a timeout.
+    /// Requests the next batch of events for a watch. The ticket completes as soon as there is a change to report. If
+    /// nothing changes before a timeout, it completes with a progress notification.
     /// </summary>
     public void Submit(WatchTicket ticket)
     {
@@ -43,7 +47,9 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
             rounds.Add(ticket);
     }
 
-    /// <summary>Abandons a watch whose caller has stopped waiting. The ticket is never completed.</summary>
+    /// <summary>
+    /// Stops tracking a watch because its caller is no longer waiting. The ticket is never completed.
+    /// </summary>
     public void Forget(WatchTicket ticket)
     {
         ticket.IsSettled = true;
@@ -52,7 +58,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
 
     public void ServeAfterRound(WatchTicket ticket)
     {
-        // The ticket may have been abandoned during the round.
+        // The caller may have stopped waiting while the ReadIndex round was in progress.
         if (!ticket.IsSettled)
             Judge(ticket);
     }
@@ -77,10 +83,11 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
     }
 
     /// <summary>
-    /// Serves the parked watches after a snapshot replaced the state. Each watch continues from the snapshot's history,
-    /// or fails as compacted if that history does not reach back to its position (rule 22).
+    /// Serves the waiting watches after a snapshot has replaced the replicated state. Each watch continues from the
+    /// snapshot's history, or fails with <c>Compacted</c> if that history does not reach back to its position (safety
+    /// rule 22).
     /// </summary>
-    /// <param name="revisionBefore">The revision up to which all parked watches had been served.</param>
+    /// <param name="revisionBefore">The revision up to which all waiting watches had been served.</param>
     public void StateReplaced(long revisionBefore)
     {
         _waiting.CopyParked(_taken);
@@ -103,7 +110,10 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
 
     public void Refuse(WatchTicket ticket, ErrorCode code) => End(ticket, code, Refusals.TextOf(code));
 
-    /// <summary>Sends progress marks and sorts the completed watches. Called at the end of a turn.</summary>
+    /// <summary>
+    /// Sends progress notifications to the watches that have waited too long, and sorts the completed watches into
+    /// submission order. Called at the end of a replica turn.
+    /// </summary>
     public void EndTurn()
     {
         TellProgress();
@@ -111,9 +121,13 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
     }
 
     /// <summary>
-    /// Returns whether a watch needs a read round, because it starts from "now" (rule 22) or refers to a position ahead
-    /// of this replica. Tokens, session IDs and notices are log indexes, so they also show how far the caller has seen.
+    /// Returns whether a quorum must confirm the current log position before a watch can start. This is the case if the
+    /// watch starts from the current state (safety rule 22) or refers to a position that this replica has not reached.
     /// </summary>
+    /// <remarks>
+    /// Fencing tokens, session IDs and notice numbers are log indexes, so they also show which position the caller has
+    /// seen.
+    /// </remarks>
     private bool NeedsRound(Watch watch)
     {
         if (watch.SeenIndex > replica.State.AppliedIndex)
@@ -130,7 +144,10 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
         };
     }
 
-    /// <summary>Completes a ticket from the local state, or parks it.</summary>
+    /// <summary>
+    /// Completes a watch request from the local state if there is something to report. Otherwise, the request waits for
+    /// a change.
+    /// </summary>
     private void Judge(WatchTicket ticket)
     {
         if (IsForbidden(ticket))
@@ -142,8 +159,8 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
     }
 
     /// <summary>
-    /// Ends a watch that the applied policy forbids, so that a watcher never sees changes made after its permission was
-    /// revoked (rule 28).
+    /// Ends a watch and returns <see langword="true"/> if the current access policy forbids it. A watcher therefore
+    /// never sees changes that were made after its permission was revoked (safety rule 28).
     /// </summary>
     private bool IsForbidden(WatchTicket ticket)
     {
@@ -198,7 +215,8 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
         _waiting.CopyOverdue(replica.NowUs, _taken);
         foreach (WatchTicket ticket in _taken)
         {
-            // Without a leader, this replica may be missing changes that another replica knows.
+            // Without a leader, this replica may be missing changes, so it cannot report progress. Reject the watch so
+            // that it is retried, possibly on another replica.
             if (replica.Raft.Leader.IsNone)
                 Refuse(ticket, ErrorCode.NotLeader);
             else
@@ -229,7 +247,7 @@ internal sealed class WatchAnswers(ReplicaContext replica, ReadRounds rounds, Qu
             return;
         ticket.IsSettled = true;
         _waiting.Close(ticket);
-        // The watcher will request the next page immediately.
+        // Keep the replica from going idle, because the watcher will immediately request the next batch of events.
         quiescence.StayAwake();
         replica.Effects.WatchesAnswered.Add((ticket, page));
     }

@@ -3,7 +3,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The parked watches of one target, and whether that target has changed since they were last served.
+/// The waiting watches on one target, such as a key, prefix, election or session, and whether that target has changed
+/// since they were last served.
 /// </summary>
 internal sealed class WatchBucket
 {

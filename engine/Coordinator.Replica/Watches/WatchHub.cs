@@ -3,24 +3,34 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The watches that are waiting at one replica. Only the position in its ticket is stored for a watcher. Between turns,
-/// a parked watch has received everything that the applied state has for it.
+/// The watches that are waiting for a change at one replica. No events are queued for a watcher, and only its position
+/// is stored. At the end of each replica turn, every waiting watch has received all of its events from the applied
+/// state.
 /// </summary>
 internal sealed class WatchHub(ReplicaOptions options)
 {
     private readonly WatchIndex _index = new();
 
-    /// <summary>The parked watches in deadline order.</summary>
+    /// <summary>
+    /// The watches that are waiting for a change, ordered by the time at which their next progress notification is due.
+    /// </summary>
     private readonly LinkedList<WatchTicket> _parked = new();
     private long _submitted;
 
-    /// <summary>The audit log's next record number when its watches were last notified.</summary>
+    /// <summary>
+    /// The number of the audit log's next record as of the last time that the audit log watches were notified.
+    /// </summary>
     private long _auditNumber;
 
-    /// <summary>The number of watches that are parked or in a read round.</summary>
+    /// <summary>
+    /// The number of watches that are waiting for a change, or for a quorum to confirm their starting position.
+    /// </summary>
     public int OpenCount { get; private set; }
 
-    /// <summary>Opens a ticket. Returns <see langword="false"/> if the limit on watches has been reached.</summary>
+    /// <summary>
+    /// Counts a watch request toward the limit on open watches. Returns <see langword="false"/> if that limit has been
+    /// reached.
+    /// </summary>
     public bool TryOpen(WatchTicket ticket)
     {
         if (OpenCount >= options.WatchesMax)
@@ -46,7 +56,7 @@ internal sealed class WatchHub(ReplicaOptions options)
         _index.Add(ticket);
     }
 
-    /// <summary>Removes a ticket that was completed or abandoned.</summary>
+    /// <summary>Removes a watch request that was completed, or whose caller has stopped waiting.</summary>
     public void Close(WatchTicket ticket)
     {
         if (ticket.InParked is { } node)
@@ -61,7 +71,10 @@ internal sealed class WatchHub(ReplicaOptions options)
         OpenCount--;
     }
 
-    /// <summary>Marks the watches that an entry affects. They are served later, after a batch of entries.</summary>
+    /// <summary>
+    /// Marks the watches that an applied log entry affects. They are served later, after a batch of entries has been
+    /// applied.
+    /// </summary>
     public void EntryApplied(CoordinationState state, ApplyEffects effects, long revisionBefore)
     {
         if (_parked.Count == 0)
@@ -91,7 +104,10 @@ internal sealed class WatchHub(ReplicaOptions options)
         }
     }
 
-    /// <summary>Collects the watches whose targets have changed. They remain parked.</summary>
+    /// <summary>
+    /// Adds the watches whose targets have changed to <paramref name="tickets"/>. The watches stay registered until
+    /// they are closed.
+    /// </summary>
     public void TakeChanged(List<WatchTicket> tickets) => _index.TakeChanged(tickets);
 
     public void CopyParked(List<WatchTicket> tickets) => tickets.AddRange(_parked);

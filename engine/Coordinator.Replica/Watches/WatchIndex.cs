@@ -4,8 +4,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Indexes parked watches by their target. A change takes one lookup for its key and one for each watched prefix
-/// length, regardless of the number of watches. The dictionaries are never enumerated, so hash order has no effect.
+/// Indexes the waiting watches by their target. A change takes one lookup for its key and one for each watched prefix
+/// length, regardless of the number of watches. The dictionaries are never enumerated, so their nondeterministic order
+/// has no effect.
 /// </summary>
 internal sealed class WatchIndex
 {
@@ -14,7 +15,7 @@ internal sealed class WatchIndex
     private readonly Dictionary<string, WatchBucket> _elections = new(StringComparer.Ordinal);
     private readonly Dictionary<long, WatchBucket> _sessions = [];
 
-    /// <summary>The job watches, by the ID of the following session.</summary>
+    /// <summary>The watches on scheduled jobs, by the ID of the session that registered the jobs.</summary>
     private readonly Dictionary<long, WatchBucket> _jobs = [];
     private readonly WatchBucket _audit = new();
     private readonly Dictionary<string, WatchBucket>.AlternateLookup<ReadOnlySpan<char>> _prefixesBySpan;
@@ -100,7 +101,9 @@ internal sealed class WatchIndex
         JobsChanged(sessionId);
     }
 
-    /// <summary>Records that a job that the session follows has changed, or that its set of jobs has changed.</summary>
+    /// <summary>
+    /// Marks a session's job watches as changed, because one of its jobs has changed or it has gained or lost a job.
+    /// </summary>
     public void JobsChanged(long sessionId)
     {
         if (_jobs.TryGetValue(sessionId, out WatchBucket? bucket))
@@ -132,8 +135,8 @@ internal sealed class WatchIndex
         {
             foreach (WatchTicket ticket in bucket.Tickets)
             {
-                // The skipped revisions did not match this watch, or it would have been served. They need not be read
-                // again and may already be compacted.
+                // Advance the watch to the first matching change. The revisions before it did not match this watch, or
+                // it would have been served. They do not have to be read and may already be compacted.
                 ticket.NextRevision = Math.Max(ticket.NextRevision, bucket.Changes?[0].Revision ?? 0);
                 ticket.Changes = bucket.Changes;
                 tickets.Add(ticket);

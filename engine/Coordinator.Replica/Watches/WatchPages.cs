@@ -4,12 +4,14 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Builds the next page of a watch from a state, without the log position. A result of <see langword="null"/> means
-/// that there is nothing to report.
+/// Builds the next response of a watch (a <see cref="WatchPage"/>) from the replicated state. The caller adds the log
+/// position. A result of <see langword="null"/> means that there is nothing to report.
 /// </summary>
 internal static class WatchPages
 {
-    /// <summary>Builds the next page.</summary>
+    /// <summary>
+    /// Builds the next batch of events for a watch, or returns <see langword="null"/> if there is nothing to report.
+    /// </summary>
     /// <param name="nowUs">The current log time.</param>
     public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int bytesMax, long nowUs)
     {
@@ -26,8 +28,8 @@ internal static class WatchPages
     }
 
     /// <summary>
-    /// Builds a progress mark, which states that everything up to the current revision, index or audit record has been
-    /// reported.
+    /// Builds a progress notification. It contains no events, and states that everything up to the current revision,
+    /// log index or audit record has been reported.
     /// </summary>
     public static WatchPage Progress(CoordinationState state, WatchTicket ticket) => new()
     {
@@ -54,7 +56,8 @@ internal static class WatchPages
                 CompactedRevision = read.Error == ErrorCode.Compacted ? state.Config.History.CompactedRevision : 0,
             };
         }
-        // Return an empty page only if the read stopped at its scan limit. The watcher then continues from there.
+        // If there are no events, respond only if the read stopped at its scan limit before reaching the current
+        // revision. The empty batch then lets the watcher continue from that point.
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
         var page = new WatchPage { NextRevision = read.NextRevision };
@@ -74,7 +77,7 @@ internal static class WatchPages
         Previous = change.Previous is { } previous ? ConfigQueries.Describe(change.Key, previous, keysOnly: false) : null,
     };
 
-    /// <summary>Builds a page of audit records.</summary>
+    /// <summary>Builds the next batch of records for a watch on the audit log.</summary>
     /// <param name="from">The first record number, or 0 for the oldest retained record.</param>
     private static WatchPage? Records(CoordinationState state, long from, int bytesMax)
     {

@@ -4,19 +4,20 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// A watcher's position, stored as the request for its next page. Everything before that position was on the pages
-/// passed to <see cref="Advance"/>.
+/// Tracks a watcher's position, in the form of the request for its next batch of events. All events before that
+/// position were in the batches that were passed to <see cref="Advance"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchPosition(Watch watch)
 {
     private Watch _next = watch.Clone();
 
-    /// <summary>Whether the first page has been received.</summary>
+    /// <summary>Whether the watch has received its first response.</summary>
     public bool HasBegun { get; private set; }
 
     /// <summary>
-    /// Returns the request for the next page. The instance is never modified, because a replica may still be using it.
+    /// Returns the request for the next batch of watch events. The returned instance is never modified afterward,
+    /// because a replica may still be using it.
     /// </summary>
     public Watch Next() => _next;
 

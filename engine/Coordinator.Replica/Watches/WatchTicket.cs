@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// A request for the next page of a watch. It is completed once through <see cref="ReplicaEffects.WatchesAnswered"/>,
-/// unless it is abandoned first.
+/// A pending request for the next batch of events of a watch. It is completed once through
+/// <see cref="ReplicaEffects.WatchesAnswered"/>, unless its caller stops waiting first.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public class WatchTicket(Watch watch) : ReadTicket
@@ -17,15 +17,15 @@ public class WatchTicket(Watch watch) : ReadTicket
     /// <summary>The submission sequence number, or 0 if the ticket has not been submitted.</summary>
     internal long Number { get; set; }
 
-    /// <summary>Whether the ticket is waiting for a read round or is parked.</summary>
+    /// <summary>
+    /// Whether the request is waiting for a change, or for a quorum to confirm its starting position.
+    /// </summary>
     internal bool IsOpen { get; set; }
 
     /// <summary>Whether the ticket was completed or abandoned.</summary>
     internal bool IsSettled { get; set; }
 
-    /// <summary>
-    /// For a configuration watch, the revision below which all events were reported or were not requested.
-    /// </summary>
+    /// <summary>For a configuration watch, the first revision that can still have events to report.</summary>
     internal long NextRevision { get; set; } = watch.Config?.FromRevision ?? 0;
 
     /// <summary>
@@ -34,7 +34,10 @@ public class WatchTicket(Watch watch) : ReadTicket
     /// </summary>
     internal IReadOnlyList<ConfigChange>? Changes { get; set; }
 
-    /// <summary>The bucket of a parked ticket, or <see langword="null"/> if the ticket is not parked.</summary>
+    /// <summary>
+    /// The set of watches on the same target in which this request waits for a change, or <see langword="null"/> if it
+    /// is not waiting for one.
+    /// </summary>
     internal WatchBucket? Bucket { get; set; }
 
     internal LinkedListNode<WatchTicket>? InBucket { get; set; }

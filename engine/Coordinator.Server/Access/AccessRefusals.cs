@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Access;
 
-/// <summary>A set of identical access rejections, with their count and the times of the first and last.</summary>
+/// <summary>
+/// A set of identical access rejections, with their count and the times of the first and the last rejection.
+/// </summary>
 /// <param name="Caller">The caller's name, or empty if the caller is anonymous.</param>
 internal sealed record AccessRefusal(
     string Caller, string Address, string What, ErrorCode Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
@@ -11,8 +13,8 @@ internal sealed record AccessRefusal(
 /// Records the requests that this silo has rejected since startup for a missing permission or an invalid token.
 /// </summary>
 /// <remarks>
-/// The records are not in the replicated log, because an unauthenticated caller could fill it. Identical rejections
-/// share one record, and only the most recent records are kept. This type is thread-safe.
+/// The records are not in the replicated log, because an unauthenticated caller could then fill the log. Identical
+/// rejections share one record, and only the most recent records are kept. This type is thread-safe.
 /// </remarks>
 internal sealed class AccessRefusals(TimeProvider? time = null)
 {

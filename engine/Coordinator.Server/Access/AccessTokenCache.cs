@@ -7,10 +7,12 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Access;
 
-/// <summary>Looks up access tokens in the first group's state and caches the results briefly.</summary>
+/// <summary>
+/// Looks up access tokens in the first Raft group, which stores them, and caches the results briefly.
+/// </summary>
 /// <remarks>
-/// An expired token is rejected immediately, and a revoked token within <see cref="FoundFor"/>. A newly created token
-/// is always found. Invalid tokens never evict valid tokens from the cache. This type is thread-safe.
+/// An expired token is rejected immediately, and a revoked token is rejected within <see cref="FoundFor"/>. A newly
+/// created token is always found. Invalid tokens never evict valid tokens from the cache. This type is thread-safe.
 /// </remarks>
 internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
 {
@@ -25,8 +27,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// A token that was confirmed within this time before the group became unresponsive stays valid until the group
-    /// responds again.
+    /// Determines which cached tokens stay valid while the Raft group is unavailable. A token stays valid if the group
+    /// confirmed it at most this long before the group's last response.
     /// </summary>
     private static readonly TimeSpan StillGoodFor = TimeSpan.FromMinutes(1);
     private const int RememberedMax = 10_000;
@@ -45,22 +47,23 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     /// <summary>Looks up an access token.</summary>
     /// <param name="address">The address of the caller that presents the token.</param>
     /// <returns>
-    /// The token, or null if it is invalid. An error code means that the group cannot verify the token now.
+    /// Information about the token, or null if the token is invalid. An error code other than <c>Ok</c> means that the
+    /// Raft group cannot verify the token right now.
     /// </returns>
     public Task<(AccessTokenInfo? Token, ErrorCode Error)> FindAsync(string token, string address, CancellationToken abandoned) =>
         FindAsync(HashOf(token), address, abandoned);
 
     /// <summary>
-    /// Checks whether the token of an authenticated caller is still valid. The token counts as valid while the group
-    /// cannot verify it.
+    /// Checks whether the token of an authenticated caller is still valid. If the Raft group cannot verify the token
+    /// right now, the token counts as valid.
     /// </summary>
     public async Task<bool> IsStillGoodAsync(string token, CancellationToken abandoned) =>
         await FindAsync(HashOf(token), stranger: null, abandoned) is { Token: not null } or { Error: not ErrorCode.Ok };
 
     /// <summary>Looks up an access token by its hash.</summary>
     /// <param name="stranger">
-    /// The address of the caller, or null if the token was valid before. In that case the lookup is not throttled by
-    /// other requests from the address.
+    /// The caller's address, which is used to throttle lookups. Null if the token was accepted earlier, in which case
+    /// the lookup is not throttled.
     /// </param>
     private async Task<(AccessTokenInfo? Token, ErrorCode Error)> FindAsync(ByteString hash, string? stranger, CancellationToken abandoned)
     {
@@ -79,8 +82,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         long now = time.GetTimestamp();
         if (answer.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
         {
-            // Tokens cannot be revoked while the group is unavailable. A token that was valid at the group's last
-            // response therefore stays valid.
+            // Tokens cannot be revoked while the Raft group is unavailable. A token that was valid shortly before the
+            // group stopped responding therefore stays valid.
             if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > StillGoodFor)
                 return (null, answer.Error);
             _found[hash] = known with { At = now };
@@ -105,11 +108,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     }
 
     /// <summary>
-    /// Queries the group for a token, using the local replica when possible because it needs no quorum.
+    /// Queries the Raft group for a token. The local replica is preferred, because reading it needs no quorum.
     /// </summary>
     /// <remarks>
-    /// If the local replica is current, only a token that it does not know needs a quorum read. A token that even a
-    /// stale replica knows is not a guess and is therefore not throttled.
+    /// If the local replica is up to date, a quorum read is needed only when the replica does not have the token.
+    /// Throttling is meant for guessed tokens, so a token that the local replica has is never throttled, even if the
+    /// replica is stale.
     /// </remarks>
     private async Task<QueryAnswer> AskAsync(ByteString hash, string? stranger)
     {
@@ -129,8 +133,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     }
 
     /// <summary>
-    /// Tries a quorum read and falls back to the local replica, which may be stale. The fallback is trusted if it finds
-    /// the token, but not if it reports the token as missing.
+    /// Looks up a token with a quorum read, and falls back to the local replica if that read fails. The local replica
+    /// may be stale, so its result is used only if it finds the token.
     /// </summary>
     private async Task<QueryAnswer> AskElsewhereFirstAsync(ByteString hash)
     {

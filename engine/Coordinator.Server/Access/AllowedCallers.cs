@@ -1,8 +1,8 @@
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Parses the options AllowedHosts and AllowedOrigins into the form of the Host and Origin headers that they are
-/// compared with.
+/// Parses and normalizes the entries of the AllowedHosts and AllowedOrigins options, so that they can be compared with
+/// the Host and Origin headers of requests.
 /// </summary>
 internal static class AllowedCallers
 {
@@ -13,7 +13,7 @@ internal static class AllowedCallers
     public const string OriginAllowed = "SCHEME://NAME or SCHEME://NAME:PORT, without a path, or * (any)";
 
     /// <summary>Parses an entry of AllowedHosts.</summary>
-    /// <returns>The normalized host, or null if no request can have this Host header.</returns>
+    /// <returns>The normalized host, or null if the entry is not a valid Host header value.</returns>
     public static string? ParseHost(string text)
     {
         if (text == Any)
@@ -24,13 +24,13 @@ internal static class AllowedCallers
         string name = isAddress ? $"[{text}]" : text.TrimEnd('/');
         string plain = name.StartsWith("*.", StringComparison.Ordinal) ? name[2..] : name;
         return Parse($"http://{plain}") is { AbsolutePath: "/", UserInfo: "", Query: "", Fragment: "" }
-            // Normalize the name in the same way as the header that it is compared with.
+            // Normalize the host name in the same way as ASP.NET Core normalizes the Host header of a request.
             ? HostString.FromUriComponent(name).Value
             : null;
     }
 
     /// <summary>Parses an entry of AllowedOrigins.</summary>
-    /// <returns>The normalized origin, or null if no request can have this Origin header.</returns>
+    /// <returns>The normalized origin, or null if the entry is not a valid Origin header value.</returns>
     public static string? ParseOrigin(string text) => text is Any or "null" ? text
         : text.Contains("://", StringComparison.Ordinal) && Parse(text) is { AbsolutePath: "/" or "", UserInfo: "", Query: "", Fragment: "" } uri
             ? $"{uri.Scheme}://{uri.IdnHost}{(uri.IsDefaultPort ? "" : $":{uri.Port}")}"

@@ -3,7 +3,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// The origins, in addition to the silo's own, whose pages are allowed to call the silo and read its responses.
+/// The web origins, in addition to the silo's own, from which browser pages are allowed to call the silo and read its
+/// responses.
 /// </summary>
 internal sealed class AllowedOrigins(HttpInterfaceOptions options)
 {

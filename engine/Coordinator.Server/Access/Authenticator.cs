@@ -22,8 +22,8 @@ internal sealed class Authenticator(
 
     private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
 
-    // A blank token means that the application's configuration lacks the setting. There is then no operator, so an
-    // empty credential must not match.
+    // A blank operator token means that the setting is missing from the application's configuration. In that case there
+    // is no operator, and a caller with an empty token must not be treated as one.
     private bool HasOperator => !string.IsNullOrWhiteSpace(options.OperatorToken);
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
@@ -35,7 +35,8 @@ internal sealed class Authenticator(
             await Problems.WriteAsync(context, error, message);
             return;
         }
-        // Without an operator, another caller must be able to install the first access policy.
+        // Until an access policy is enabled, a caller marked as Admitted cannot administer the cluster. The mark is set
+        // only if an operator exists, because otherwise no caller could install the first policy.
         caller.Identity.Admitted = options.RequireAuthentication && HasOperator && !caller.Identity.Operator;
         context.Features.Set(caller);
         await next(context);
@@ -78,8 +79,8 @@ internal sealed class Authenticator(
     }
 
     /// <summary>
-    /// Returns whether the token is the operator token. The option is read on each call because it can change while the
-    /// silo runs.
+    /// Returns whether the token is the operator token. The <c>OperatorToken</c> option is read on each call, because
+    /// it can change while the silo runs.
     /// </summary>
     private bool IsOperators(string token) => HasOperator
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes(options.OperatorToken!.Trim()));
@@ -87,7 +88,8 @@ internal sealed class Authenticator(
     private static (Caller?, ErrorCode, string) Refuse(string message) => (null, ErrorCode.Unauthenticated, message);
 
     /// <summary>
-    /// Returns whether the request needs no authentication. The console page qualifies because it prompts for a token.
+    /// Returns whether the request needs no authentication. This applies to health checks and to the web console's
+    /// page, which must load before it can prompt for a token.
     /// </summary>
     private static bool IsForEverybody(HttpContext context) =>
         StatusResource.IsHealth(context) || ConsolePage.Serves(context);

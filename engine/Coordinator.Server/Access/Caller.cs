@@ -5,22 +5,22 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// The identity of a caller and a way to revalidate its credential, because a connection can outlive the token that
-/// opened it.
+/// The identity of a caller, together with a callback that revalidates the caller's credential. Revalidation is needed
+/// because a connection can outlive the token that opened it.
 /// </summary>
 /// <param name="isStillGood">
 /// Revalidates the credential. Null if the credential never expires or the caller is anonymous.
 /// </param>
 internal sealed class Caller(Identity identity, Func<CancellationToken, Task<bool>>? isStillGood = null)
 {
-    /// <summary>The interval at which a connection revalidates its token.</summary>
+    /// <summary>The interval at which the access token of an open connection is revalidated.</summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
 
     public const string Ended = "The access token has expired or was revoked. Send a new token.";
 
     /// <summary>
-    /// The caller for grains and clients of the Orleans cluster. Every member of that cluster has the permissions of
-    /// this identity.
+    /// The caller that represents all grains and clients of the Orleans cluster. They all share the permissions of the
+    /// identity "orleans".
     /// </summary>
     public static readonly Caller Orleans = new(new Identity { Name = "orleans" });
 
@@ -53,13 +53,13 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)
         {
-            // The connection or request ended before the credential did.
+            // The connection or request ended while the credential was still valid.
         }
     }
 
     /// <summary>
-    /// Identifies the caller by its client certificate, which was verified on connection. Without a certificate, uses
-    /// the name and roles of the user that the hosting application has authenticated.
+    /// Identifies the caller by its client certificate, which was verified during the TLS handshake. If there is no
+    /// certificate, this method uses the name and roles of the user that the hosting application has authenticated.
     /// </summary>
     public static Caller Of(HttpContext context) => ClientCertificates.Of(context) is { } certificate
         ? new Caller(ClientCertificates.IdentityOf(certificate, AddressOf(context)))
@@ -75,16 +75,16 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         : new Caller(new Identity { Address = AddressOf(context) });
 
     /// <summary>
-    /// Returns the user's roles as <see cref="ClaimsPrincipal.IsInRole"/> finds them. Each identity defines its own
-    /// role claim type.
+    /// Returns the user's roles. Like <see cref="ClaimsPrincipal.IsInRole"/>, this method honors the role claim type of
+    /// each of the user's identities.
     /// </summary>
     private static IEnumerable<string> RolesOf(ClaimsPrincipal user) => user.Identities
         .SelectMany(identity => identity.Claims.Where(claim => claim.Type == identity.RoleClaimType || claim.Type == ClaimTypes.Role))
         .Select(claim => claim.Value);
 
     /// <summary>
-    /// Converts names from a token, certificate or application to groups. Invalid names and names beyond the limit are
-    /// dropped.
+    /// Converts the group or role names from a token, a certificate or the hosting application to the caller's access
+    /// groups. Invalid names are dropped, and so are names beyond the maximum number of groups.
     /// </summary>
     public static IEnumerable<string> GroupsOf(IEnumerable<string> names) => names.Where(IsUsable).Distinct().Take(AccessRules.GroupsMax);
 
@@ -94,8 +94,8 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     public static string AddressOf(HttpContext context) => Written(context.Connection.RemoteIpAddress) ?? "";
 
     /// <summary>
-    /// Formats an address. A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses, which are
-    /// converted back.
+    /// Formats an IP address. An IPv4-mapped IPv6 address, which a dual-stack listener reports for IPv4 clients, is
+    /// formatted as IPv4.
     /// </summary>
     private static string? Written(IPAddress? address) => (address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address)?.ToString();
 }

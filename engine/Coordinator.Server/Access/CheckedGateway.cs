@@ -9,30 +9,35 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Access;
 
-/// <summary>The only path from a client request to a group, for all protocols.</summary>
+/// <summary>
+/// Validates client requests and forwards them to their Raft group. Requests of all protocols pass through this class.
+/// </summary>
 /// <remarks>
 /// A request reaches a group only if it passes the shared validation rules, belongs to that group and carries its
 /// caller's identity. Every failure becomes a response with an error code, except cancellation by a caller that has
 /// disconnected.
 /// </remarks>
 /// <param name="gateways">One gateway per group, ordered by group number.</param>
-/// <param name="options">Required, so that no client can bypass the secret keys or the checked prefixes.</param>
+/// <param name="options">
+/// The interface options. They are required, so that no client can bypass the encryption of secret values or the
+/// validation of configuration changes.
+/// </param>
 /// <param name="quota">The request rate limit, or null for no limit.</param>
-/// <param name="watches">The watch limit, or null for no limit.</param>
+/// <param name="watches">The limit on open watches, or null for no limit.</param>
 internal sealed class CheckedGateway(
     IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
     WatchQuota? watches = null)
 {
     private readonly SecretValues _secrets = SecretValues.Of(options, gateways);
 
-    /// <summary>The number of groups.</summary>
+    /// <summary>The number of Raft groups.</summary>
     public int Groups => gateways.Count;
 
     public IReadOnlyList<GroupGateway> Gateways => gateways;
 
     /// <summary>
-    /// Returns whether the key is secret. The value of a secret key is returned only to a caller that requests that
-    /// exact key.
+    /// Returns whether the configuration key is secret. The value of a secret key is returned only to a caller that
+    /// requests that exact key.
     /// </summary>
     public bool IsSecret(string key) => _secrets.IsSecret(key);
 
@@ -44,15 +49,17 @@ internal sealed class CheckedGateway(
 
     /// <summary>Validates, routes and executes a request.</summary>
     /// <param name="requestedGroup">
-    /// The group that the request specifies, or null to derive it from the names in the request.
+    /// The Raft group that the request specifies, or null to derive the group from the resource names or keys in the
+    /// request.
     /// </param>
     /// <param name="isCounted">
-    /// False if this is part of a request that was already charged to the caller's quota.
+    /// False if this call is part of a request that was already charged to the caller's quota.
     /// </param>
     public Task<CommandAnswer> ExecuteAsync(
         int? requestedGroup, Command command, Caller caller, CancellationToken abandoned, bool isCounted = true)
     {
-        // Overwrite any value from the client, which must not choose its own identity.
+        // Overwrite the caller name and identity that the client sent, because a client must not choose its own
+        // identity.
         command.Caller = AccessRules.RecordedName(caller.Identity);
         command.Identity = caller.Identity;
         return RequestMetrics.MeasureAsync(
@@ -95,7 +102,8 @@ internal sealed class CheckedGateway(
             e =>
             {
                 logger.CommandFailed(e, command.OperationCase);
-                // The command may have been proposed before the failure, so its outcome is unknown (rule 15).
+                // The command may have been proposed to the Raft log before the failure, so its outcome is unknown
+                // (safety rule 15).
                 return (ErrorCode.OutcomeUnknown,
                     "An internal server error occurred while processing the command. The command may or may not have been applied.");
             },
@@ -109,8 +117,8 @@ internal sealed class CheckedGateway(
         async group =>
         {
             QueryAnswer answer = await group.QueryAsync(query, abandoned);
-            // Applications also query the rollouts of parent prefixes, which they may not be allowed to read. Do not
-            // record that as a rejection.
+            // An application routinely lists the settings rollouts of its parent prefixes, even if it has no permission
+            // to read them. Such a denial is expected and is therefore not recorded.
             if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
                 refusals?.Note(caller, query.QueryCase, answer.Error);
             if (answer.Error == ErrorCode.PermissionDenied)
@@ -145,16 +153,20 @@ internal sealed class CheckedGateway(
         },
         abandoned);
 
-    /// <summary>Streams the pages of a new watch. A page with an error is the last page.</summary>
+    /// <summary>
+    /// Starts a watch and streams its events in batches. A batch that carries an error is the last one.
+    /// </summary>
     /// <inheritdoc cref="ExecuteAsync"/>
     public IAsyncEnumerable<WatchPage> WatchAsync(int? requestedGroup, Watch watch, Caller caller, CancellationToken abandoned) =>
         WatchAsync(requestedGroup, watch, caller, isNew: true, abandoned);
 
     /// <summary>
-    /// Streams the later pages of an established watch. The watch is already charged to its caller's quotas, and it
-    /// survives any period without a leader.
+    /// Continues an established watch and streams its further batches of events. The watch is not charged to the
+    /// caller's quotas again, and it stays open while the group has no leader.
     /// </summary>
-    /// <param name="next">The position of the watch. This method does not modify it.</param>
+    /// <param name="next">
+    /// The watch request, with the position at which to continue. This method does not modify it.
+    /// </param>
     public async IAsyncEnumerable<WatchPage> GoOnWatchingAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
     {
         bool isUnserved;
@@ -164,8 +176,8 @@ internal sealed class CheckedGateway(
             bool isFirst = true;
             await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
             {
-                // The gateway treats the watch as new and gives up after the request timeout if there is no leader.
-                // Retry in that case.
+                // The group gateway treats the continued watch as a new one, and fails it with NoQuorum if no leader
+                // appears within the request timeout. An established watch must survive that, so retry.
                 isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
                 isFirst = false;
                 if (!isUnserved)
@@ -253,8 +265,8 @@ internal sealed class CheckedGateway(
         abandoned);
 
     /// <summary>
-    /// Handles a cluster administration request. Any admitted caller can list the peers, even without a quorum. Changes
-    /// require the administer permission.
+    /// Handles a cluster administration request. Any caller that has passed the authentication step can list the peers,
+    /// even without a quorum. Changes require the administer permission.
     /// </summary>
     public Task<ClusterAnswer> AdministerAsync(ClusterRequest request, Caller caller, CancellationToken abandoned) => AskAsync(
         new GroupRoute(request.Group, ClusterRules.Check(request) ?? GroupRules.Check(request.Group, Groups)),
@@ -274,8 +286,9 @@ internal sealed class CheckedGateway(
         abandoned);
 
     /// <summary>
-    /// Handles a request about application instances, which requires permission to read the settings. If the response
-    /// shows that instances cannot run with a rollout, this silo drops the rollout.
+    /// Handles a request that reports or lists the application instances that use the settings under a prefix. The
+    /// caller needs permission to read those settings. If the response shows that instances cannot run with a settings
+    /// rollout, this silo cancels that rollout.
     /// </summary>
     private async Task<ClusterAnswer> AskAboutInstancesAsync(
         GroupGateway group, ClusterRequest request, string prefix, Caller caller, CancellationToken abandoned)

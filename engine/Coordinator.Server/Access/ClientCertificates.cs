@@ -30,8 +30,11 @@ internal static class ClientCertificates
     public static X509Certificate2? Of(HttpContext context) =>
         context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(Believed) == true ? context.Connection.ClientCertificate : null;
 
-    /// <summary>Returns whether the certificate is signed by the authority and names an identity.</summary>
-    /// <param name="authority">The authority's PEM file, which is read again for each connection.</param>
+    /// <summary>
+    /// Returns whether the client certificate is signed by the certificate authority and contains a valid identity
+    /// name.
+    /// </summary>
+    /// <param name="authority">The path of the authority's PEM file, which is read again for each connection.</param>
     public static bool IsSignedBy(string authority, X509Certificate client, X509Chain? sent)
     {
         using X509Certificate2 own = new(client);

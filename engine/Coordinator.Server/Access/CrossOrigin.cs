@@ -3,8 +3,8 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Implements CORS. Pages of the allowed origins can call the silo from a browser and read its responses, including
-/// errors. Other origins receive no CORS headers.
+/// Implements CORS. Web pages from the allowed origins can call the silo from a browser and read its responses,
+/// including errors. Other origins receive no CORS headers.
 /// </summary>
 internal sealed class CrossOrigin(AllowedOrigins origins)
 {
@@ -17,8 +17,8 @@ internal sealed class CrossOrigin(AllowedOrigins origins)
         "Content-Type, If-Match, If-None-Match, Last-Event-ID, X-Raft-Index, traceparent, Authorization, *";
 
     /// <summary>
-    /// Adds the CORS headers. Call this before anything can reject the request, because a page cannot read an error
-    /// response without them.
+    /// Adds the CORS headers to the response. Call this method before any check that can reject the request, because a
+    /// web page cannot read an error response that lacks these headers.
     /// </summary>
     public void AddHeaders(HttpContext context)
     {
@@ -48,7 +48,7 @@ internal sealed class CrossOrigin(AllowedOrigins origins)
         headers.AccessControlAllowMethods = Methods;
         headers.AccessControlAllowHeaders = RequestHeaders;
         headers.AccessControlMaxAge = "600";
-        // Browsers send this header when a public page calls a silo on the user's machine or private network.
+        // Browsers send this header when a public web page calls a silo on the user's machine or private network.
         if (context.Request.Headers.ContainsKey("Access-Control-Request-Private-Network"))
             headers["Access-Control-Allow-Private-Network"] = "true";
         context.Response.StatusCode = StatusCodes.Status204NoContent;

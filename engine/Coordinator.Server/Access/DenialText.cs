@@ -16,7 +16,8 @@ internal static class DenialText
     public static string OfAdministration(Caller caller) => Of(caller, Administer);
 
     /// <summary>
-    /// Returns a hint about the administer permission. The hint depends on the caller, not on whether a policy exists.
+    /// Returns an additional sentence for a caller that lacks the administer permission, or an empty string. The
+    /// sentence is the same whether or not an access policy is enabled.
     /// </summary>
     private static string WhoElseMay(Caller caller, string right) =>
         right == Administer && caller.Identity.Admitted ? " While no policy is enabled, only the operator has this permission." : "";
@@ -79,8 +80,8 @@ internal static class DenialText
         _ => null,
     });
 
-    /// <summary>Builds the message for a caller.</summary>
-    /// <param name="right">A description of the required permission, or null if there is none.</param>
+    /// <summary>Builds the PermissionDenied message for a caller.</summary>
+    /// <param name="right">A description of the required permission, or null to use a generic message.</param>
     private static string Of(Caller caller, string? right)
     {
         string who = caller.Identity.Name.Length == 0 ? "anonymous callers" : $"\"{caller.Identity.Name}\"";

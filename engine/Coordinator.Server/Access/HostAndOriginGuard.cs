@@ -6,10 +6,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Coordinator.Server.Access;
 
-/// <summary>Prevents pages of other sites from calling the silo through a browser that can reach it.</summary>
+/// <summary>Prevents web pages from other sites from calling the silo through a user's browser.</summary>
 /// <remarks>
 /// A DNS rebinding request has an unknown Host header, and a cross-site request has a foreign Origin header.
-/// Command-line tools send no Origin header and always pass that check.
+/// Command-line tools send no Origin header and therefore always pass the origin check.
 /// </remarks>
 internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOrigins origins, ILogger logger)
 {
@@ -21,12 +21,12 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
     public RequestRefusal? Check(HttpContext context)
     {
         HttpRequest request = context.Request;
-        // Health checks are exempt. Load balancers send no Host header or their own, and the health status is not
-        // secret.
+        // Health checks are exempt from the host check. Load balancers often send no Host header or an arbitrary one,
+        // and the health status is not secret.
         if (!StatusResource.IsHealth(context) && !IsOwnHost(request.Host, context.Connection.LocalIpAddress))
         {
             logger.ForbiddenHost(Printable(request.Host.Value ?? ""));
-            // Use Value because ToString() throws for an invalid internationalized name.
+            // Use Host.Value, because HostString.ToString() throws for an invalid internationalized domain name.
             return new RequestRefusal(ErrorCode.ForbiddenHost,
                 $"Host \"{request.Host.Value}\" is not allowed. Use the server's IP address, or add the name to AllowedHosts.");
         }
@@ -37,7 +37,8 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
             $"Origin \"{request.Headers.Origin}\" is not allowed to call this server. To allow it, add it to AllowedOrigins.");
     }
 
-    // The port is not compared. A tunnel changes the port, and DNS rebinding is detected by the name.
+    // The port in the Host header is not compared with the listening port. A tunnel can change the port, and the host
+    // name alone is enough to detect DNS rebinding.
     private bool IsOwnHost(HostString host, IPAddress? local)
     {
         if (!host.HasValue)
@@ -68,7 +69,8 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
         request.Headers.Origin is [{ } origin]
         && (origin.Equals($"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase) || origins.Contains(origin));
 
-    // A WebSocket is opened with a GET (or, in HTTP/2, a CONNECT), and browsers let any page open one.
+    // A WebSocket handshake counts as changing state even though it is a GET (a CONNECT in HTTP/2), because browsers
+    // let any web page open a WebSocket.
     private static bool ChangesState(HttpContext context) =>
         !(HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method))
         || context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };

@@ -30,7 +30,7 @@ public sealed class HttpInterfaceOptions
     /// <summary>
     /// Gets or sets the operator token. A caller with this token has all permissions, regardless of the access policy.
     /// </summary>
-    /// <value>The default is <see langword="null"/>, which means that the server has no operator.</value>
+    /// <value>The default is <see langword="null"/>, which means that no token has these permissions.</value>
     public string? OperatorToken { get; set; }
 
     /// <summary>Gets or sets the identity provider whose JSON Web Tokens the server accepts.</summary>
@@ -44,27 +44,27 @@ public sealed class HttpInterfaceOptions
     public IReadOnlyList<ReadOnlyMemory<byte>> SecretKeys { get; set; } = [];
 
     /// <summary>
-    /// Gets or sets the prefixes of secret configuration keys. They apply only if <see cref="SecretKeys"/> contains a
-    /// key.
+    /// Gets or sets the prefixes of the configuration keys whose values are encrypted as secrets. The prefixes apply
+    /// only if <see cref="SecretKeys"/> contains an encryption key.
     /// </summary>
     /// <value>The default is "secrets/".</value>
     public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
 
     /// <summary>
-    /// Gets or sets the prefixes of configuration keys that can be written or deleted only if no application instance
-    /// that uses them rejects the change.
+    /// Gets or sets the prefixes of the configuration keys whose changes are validated first. The server rejects a
+    /// write or deletion of such a key if an application instance that uses the key rejects the change.
     /// </summary>
     /// <value>The default is empty.</value>
     public IReadOnlyList<string> CheckedPrefixes { get; set; } = [];
 
     /// <summary>
-    /// Gets or sets the maximum number of requests per second, across both interfaces, for each identity or for each
-    /// address of anonymous callers.
+    /// Gets or sets the maximum number of HTTP and WebSocket requests per second for each caller. Authenticated callers
+    /// are counted by identity, and anonymous callers are counted by IP address.
     /// </summary>
     /// <value>The default is 0, which means no limit.</value>
     public int RequestsPerSecondMax { get; set; }
 
-    /// <summary>Gets or sets the maximum number of concurrent connections across both interfaces.</summary>
+    /// <summary>Gets or sets the maximum number of concurrent HTTP and WebSocket connections combined.</summary>
     /// <value>The default is 10,000.</value>
     public int ConnectionsMax { get; set; } = 10_000;
 
@@ -74,14 +74,15 @@ public sealed class HttpInterfaceOptions
 
     /// <summary>Gets or sets the maximum number of pending requests on one WebSocket connection.</summary>
     /// <remarks>
-    /// The limit applies separately to ordinary requests, waiting acquires, releases and cancellations, and
-    /// keep-alives, so that no category can block another.
+    /// The limit applies separately to four categories, so that no category can block another: ordinary requests,
+    /// acquire requests that wait, requests that release or cancel, and keep-alives.
     /// </remarks>
     /// <value>The default is 1,024.</value>
     public int OpenRequestsPerConnectionMax { get; set; } = 1024;
 
     /// <summary>
-    /// Gets or sets the maximum number of sessions for which one WebSocket connection receives end notifications.
+    /// Gets or sets the maximum number of sessions that the server tracks for one WebSocket connection. The server
+    /// notifies the client when a tracked session ends.
     /// </summary>
     /// <value>The default is 1,024.</value>
     public int SessionsPerConnectionMax { get; set; } = 1024;
@@ -91,16 +92,18 @@ public sealed class HttpInterfaceOptions
     public int WatchesPerConnectionMax { get; set; } = 1024;
 
     /// <summary>
-    /// Gets or sets the number of bytes queued for one WebSocket client at which its watches pause and large responses
-    /// are deferred.
+    /// Gets or sets the size, in bytes, of a WebSocket client's send queue at which the server pauses that client's
+    /// watches and defers large responses.
     /// </summary>
     /// <value>The default is 1 MiB.</value>
     public int WatchBytesMax { get; set; } = 1024 * 1024;
 
-    /// <summary>Gets or sets the limit on outgoing bytes for one WebSocket client.</summary>
+    /// <summary>
+    /// Gets or sets the maximum number of bytes that the server buffers for sending to one WebSocket client.
+    /// </summary>
     /// <remarks>
-    /// If deferred large responses exceed the limit, further reads are postponed. If the data queued for sending
-    /// exceeds the limit, the connection is closed.
+    /// If the large responses that the server has deferred exceed the limit, the client's further read requests are
+    /// postponed. If the send queue exceeds the limit, the connection is closed.
     /// </remarks>
     /// <value>The default is 32 MiB.</value>
     public int OutgoingBytesMax { get; set; } = 32 * 1024 * 1024;
@@ -121,8 +124,8 @@ public sealed class HttpInterfaceOptions
     public int StreamsMax { get; set; } = 10_000;
 
     /// <summary>
-    /// Gets or sets the maximum time between two writes to an event stream, which lets both ends detect a broken
-    /// connection.
+    /// Gets or sets the maximum time between two writes to an HTTP event stream. The regular writes let the client and
+    /// the server detect a broken connection.
     /// </summary>
     /// <value>The default is 10 seconds.</value>
     public TimeSpan StreamSilenceMax { get; set; } = TimeSpan.FromSeconds(10);

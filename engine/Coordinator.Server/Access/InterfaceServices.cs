@@ -25,7 +25,7 @@ internal static class InterfaceServices
     public static AccessRefusals RefusalsOf(IApplicationBuilder app) =>
         app.ApplicationServices.GetRequiredService<AccessRefusals>();
 
-    /// <summary>The gateway for remote clients, to which the quotas apply.</summary>
+    /// <summary>Creates the gateway for remote clients, which enforces the request and watch quotas.</summary>
     public static CheckedGateway GatewayOf(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways) => new(
         gateways, OptionsOf(app), LoggerOf(app), RefusalsOf(app), app.ApplicationServices.GetRequiredService<RequestQuota>(),
         app.ApplicationServices.GetRequiredService<WatchQuota>());

@@ -6,6 +6,6 @@ namespace Coordinator.Silo.Http;
 /// <param name="KeysFile">
 /// The path of a JWKS file with the issuer's signing keys, or <see langword="null"/> to fetch the keys from the issuer.
 /// </param>
-/// <param name="IdentityClaim">The claim that contains the caller's name.</param>
-/// <param name="GroupsClaim">The claim that contains the caller's groups.</param>
+/// <param name="IdentityClaim">The claim that contains the caller's name. The default is "sub".</param>
+/// <param name="GroupsClaim">The claim that contains the caller's groups. The default is "groups".</param>
 public sealed record JwtOptions(string Issuer, string Audience, string? KeysFile, string IdentityClaim = "sub", string GroupsClaim = "groups");

@@ -13,17 +13,18 @@ namespace Coordinator.Server.Access;
 /// </summary>
 internal sealed class JwtReader
 {
-    /// <summary>The tolerated difference between the clocks of the provider and this silo.</summary>
+    /// <summary>The tolerated difference between the clocks of the identity provider and this silo.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// How long callers wait for the provider's keys. All callers that wait for the same fetch share this timeout.
+    /// How long callers wait for the identity provider's signing keys, measured from the start of the HTTP request that
+    /// fetches the keys.
     /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The timeout of the fetch itself. It is longer than the callers wait, because a slow response still serves later
-    /// callers.
+    /// The timeout of the HTTP request that fetches the signing keys. It is longer than <see cref="Patience"/>, because
+    /// a slow response is still useful for later callers.
     /// </summary>
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(15);
 
@@ -47,7 +48,10 @@ internal sealed class JwtReader
             new HttpDocumentRetriever(new HttpClient { Timeout = AnswerMax }) { RequireHttps = !issuer.IsLoopback });
     }
 
-    /// <summary>Returns whether the token has the three parts of a JWT. No other kind of token has them.</summary>
+    /// <summary>
+    /// Returns whether the token has the three dot-separated parts of a JWT. The other kinds of tokens do not have this
+    /// form.
+    /// </summary>
     public static bool IsJwt(string token) => token.AsSpan().Count('.') == 2;
 
     /// <summary>Validates a token.</summary>
@@ -57,7 +61,7 @@ internal sealed class JwtReader
         ICollection<SecurityKey> keys;
         try
         {
-            // Get the keys for every request, because providers rotate them.
+            // Get the current signing keys for every request, because identity providers rotate their keys.
             keys = _issuer is not null
                 ? (await AskAsync(_issuer, abandoned)).SigningKeys
                 : new JsonWebKeySet(await File.ReadAllTextAsync(_options.KeysFile!, abandoned)).GetSigningKeys();
@@ -92,8 +96,8 @@ internal sealed class JwtReader
     }
 
     /// <summary>
-    /// Fetches the provider's configuration once for all waiting callers. If a provider accepts requests but never
-    /// responds, the library would make the callers time out one after another.
+    /// Fetches the identity provider's OpenID configuration with one request that all waiting callers share. Otherwise,
+    /// if the provider never responds, the library would serialize the callers and each would wait for a full timeout.
     /// </summary>
     private async Task<OpenIdConnectConfiguration> AskAsync(ConfigurationManager<OpenIdConnectConfiguration> issuer, CancellationToken abandoned)
     {

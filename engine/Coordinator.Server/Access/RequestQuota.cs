@@ -6,7 +6,8 @@ namespace Coordinator.Server.Access;
 
 /// <summary>Limits the request rate of each caller on a silo.</summary>
 /// <remarks>
-/// The quota never causes a caller to lose a grant, because keep-alives, lease renewals and releases are not counted.
+/// Keep-alives, lease renewals and releases are not counted, so the limit never causes a caller to lose a lock or
+/// lease.
 /// </remarks>
 internal sealed class RequestQuota : IDisposable
 {
@@ -49,8 +50,8 @@ internal sealed class RequestQuota : IDisposable
             or Command.OperationOneofCase.HandOver;
 
     /// <summary>
-    /// Returns the caller's partition key. Names have a prefix, so that a caller named like an address cannot use up
-    /// that address's quota.
+    /// Returns the rate limiter's partition key, which is the caller's name or, for an anonymous caller, its address.
+    /// Names get a prefix, so that a name that looks like an address does not share that address's quota.
     /// </summary>
     private static string KeyOf(Caller caller) => caller.Identity.Name.Length > 0 ? $"={caller.Identity.Name}" : caller.Address;
 

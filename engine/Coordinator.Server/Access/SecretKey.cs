@@ -4,10 +4,10 @@ using System.Text;
 
 namespace Coordinator.Server.Access;
 
-/// <summary>Encrypts and decrypts values with one key (AES-256-GCM).</summary>
+/// <summary>Encrypts and decrypts configuration values with one AES-256-GCM key.</summary>
 /// <remarks>
-/// A value can be decrypted only under the name that it was encrypted for. The same request always produces the same
-/// ciphertext, because retries are recognized by their bytes.
+/// A value can be decrypted only for the configuration key that it was encrypted for. The same request always produces
+/// the same ciphertext, because the server recognizes a retry by comparing the bytes of the requests.
 /// </remarks>
 internal sealed class SecretKey
 {
@@ -33,7 +33,9 @@ internal sealed class SecretKey
         Id = BinaryPrimitives.ReadUInt32LittleEndian(Derive(secret, "id", sizeof(uint)));
     }
 
-    /// <summary>Identifies the key that encrypted a value without revealing the key.</summary>
+    /// <summary>
+    /// The id of this encryption key. It is stored in each encrypted value and does not reveal the key.
+    /// </summary>
     public uint Id { get; }
 
     /// <summary>Returns the id of the key that is used for encryption, or 0 if there are no keys.</summary>
@@ -73,7 +75,9 @@ internal sealed class SecretKey
     }
 
     /// <summary>Decrypts a value.</summary>
-    /// <returns>The plaintext, or null if the value was altered or was encrypted for another name.</returns>
+    /// <returns>
+    /// The plaintext, or null if the value was altered or was encrypted for a different configuration key.
+    /// </returns>
     public byte[]? Decrypt(string name, ReadOnlySpan<byte> encrypted)
     {
         byte[] value = new byte[encrypted.Length - Overhead];

@@ -8,25 +8,27 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Encrypts the values of secret keys before they are proposed, and decrypts them for authorized readers.
+/// Encrypts secret configuration values before they are written to the Raft log, and decrypts them for authorized
+/// readers.
 /// </summary>
 /// <remarks>
 /// Once any silo has an encryption key, secret values never appear as plaintext in the log, databases, snapshots or
 /// links between silos. A caller never receives ciphertext in place of a value.
 /// </remarks>
 /// <param name="keys">
-/// The encryption keys. The first encrypts, and all decrypt. Without keys, values are stored as plaintext unless
-/// another silo encrypts.
+/// Returns this silo's encryption keys. The first key encrypts, and all keys can decrypt. If no silo has a key, values
+/// are stored as plaintext.
 /// </param>
 /// <param name="prefixes">The prefixes of secret configuration keys.</param>
-/// <param name="others">The keys that other silos encrypt with.</param>
+/// <param name="others">Returns the ids of the encryption keys that other silos use.</param>
 internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnlyList<string> prefixes, Func<IReadOnlyList<SiloSecretKey>> others)
 {
     private IReadOnlyList<SecretKey> Keys => keys();
 
     public static SecretValues Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {
-        // The keys in the options can change while the silo runs.
+        // The encryption keys in the options can change while the silo runs, so the cached keys are rebuilt when they
+        // do.
         KeysOf known = new(options.SecretKeys);
         return new(
             () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,
@@ -36,8 +38,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     public bool IsSecret(string key) => Keys.Count > 0 && IsBelowPrefix(key);
 
     /// <summary>
-    /// Returns whether the entry is secret. If this silo has no key, an entry is secret if another silo has encrypted
-    /// it.
+    /// Returns whether the configuration entry is secret. If this silo has no encryption key, an entry is secret if
+    /// another silo has encrypted it.
     /// </summary>
     public bool IsSecret(ConfigEntry entry) => Keys.Count > 0 ? IsSecret(entry.Key) : IsEncrypted(entry);
 
@@ -83,7 +85,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
             return answer;
         CommandAnswer revealed = answer.Clone();
         return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable
-            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied, but {unreadable.Message}" }
+            ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied. {unreadable.Message}" }
             : revealed;
     }
 
@@ -125,13 +127,13 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     // Plaintext that looks encrypted must be encrypted too. Otherwise, a read would mistake it for a corrupt secret.
     private bool MustEncrypt(PutConfig put) => IsBelowPrefix(put.Key) || SecretKey.IsEncrypted(put.Value.Span);
 
-    // A rollout can contain secret values, so it counts as secret whenever any silo has a key.
+    // A settings rollout can contain secret values, so it counts as secret whenever any silo has an encryption key.
     private bool IsBelowPrefix(string key) =>
         prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)) || (ReleaseNames.IsRelease(key) && (Keys.Count > 0 || others().Count > 0));
 
     /// <summary>
-    /// Validates a write of a secret value on a silo that has no key. StorageUnavailable makes the .NET client try
-    /// another silo.
+    /// Validates a write of a secret value on a silo that has no encryption key. If another silo has a key, the result
+    /// is <c>StorageUnavailable</c>, which makes the .NET client try another silo.
     /// </summary>
     private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
         ? (ErrorCode.StorageUnavailable,
@@ -151,7 +153,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
         uint id = SecretKey.IdOf(unreadable.Value.Span);
         bool isKnownElsewhere = Keys.All(key => key.Id != id) && others().Any(other => other.Key == id);
         return (isKnownElsewhere ? ErrorCode.StorageUnavailable : ErrorCode.Internal,
-            $"the secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
+            $"The secret value of {unreadable.Key} cannot be decrypted. This server lacks the key that encrypted it, or the value was altered.");
     }
 
     private bool TryReveal(ConfigEntry? entry)

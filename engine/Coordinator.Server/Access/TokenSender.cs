@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Throttles token lookups from one address. A few per second run immediately. The rest run sequentially instead of
-/// being rejected, because another caller at the address may have a valid token. This type is thread-safe.
+/// Throttles access token lookups from one IP address. Up to <see cref="PerSecondMax"/> lookups per second run
+/// immediately. Further lookups are queued and run one at a time instead of being rejected, because another caller at
+/// the same address may have a valid token. This type is thread-safe.
 /// </summary>
 internal sealed class TokenSender(TimeProvider time)
 {
@@ -22,7 +23,8 @@ internal sealed class TokenSender(TimeProvider time)
     private Task _last = Task.CompletedTask;
 
     /// <summary>
-    /// Counts a token before its lookup, because many can arrive before the first is known to be invalid.
+    /// Counts a token lookup against the per-second limit. Lookups are counted before they run, because many invalid
+    /// tokens can arrive before the first lookup completes.
     /// </summary>
     /// <returns>False if the limit for the current second has been reached.</returns>
     public bool TryCount()
@@ -38,7 +40,10 @@ internal sealed class TokenSender(TimeProvider time)
         }
     }
 
-    /// <summary>Undoes the count for a token that turned out to be valid.</summary>
+    /// <summary>
+    /// Reverses <see cref="TryCount"/> for a token that turned out to be valid, so that valid tokens do not count
+    /// against the limit.
+    /// </summary>
     public void TakeBack()
     {
         lock (_lock)

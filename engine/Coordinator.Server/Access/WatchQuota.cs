@@ -8,13 +8,16 @@ namespace Coordinator.Server.Access;
 /// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.
 /// </summary>
 /// <remarks>
-/// Each successful entry must be matched by exactly one call to <see cref="Leave"/>. The watches that a client needs
-/// for its session and jobs are not counted. Neither is the rollout watch, which every application opens alongside its
-/// settings watch. This type is thread-safe.
+/// Each successful call to <see cref="EnterAsync"/> must be matched by exactly one call to <see cref="Leave"/>. The
+/// watches that a client needs for its session and jobs are not counted. The watch on settings rollouts, which every
+/// application opens alongside its settings watch, is not counted either. This type is thread-safe.
 /// </remarks>
 internal sealed class WatchQuota(TimeProvider? time = null)
 {
-    /// <summary>How long a limit is cached. The previous limit can apply for this long after a policy change.</summary>
+    /// <summary>
+    /// How long an identity's watch limit is cached. The previous limit can apply for this long after the access policy
+    /// changes.
+    /// </summary>
     public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
 
     private const int KnownMax = 10_000;
@@ -31,10 +34,11 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     public static bool IsCounted(Watch watch) => watch.WatchCase is not (Watch.WatchOneofCase.Session or Watch.WatchOneofCase.Jobs)
         && !(watch.Config is { } config && ReleaseNames.IsRelease(config.Key));
 
-    /// <summary>Counts a new watch against the caller's quota.</summary>
-    /// <returns>
-    /// The exceeded quota, or null if the watch is allowed. In that case, call <see cref="Leave"/> exactly once.
-    /// </returns>
+    /// <summary>
+    /// Counts a new watch against the caller's quota. If the watch is allowed, call <see cref="Leave"/> exactly once
+    /// when it ends.
+    /// </summary>
+    /// <returns>The exceeded quota, or null if the watch is allowed.</returns>
     public async Task<ExceededQuota?> EnterAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {
         long? limit = who.Operator ? null : await FindLimitAsync(group, who, abandoned);
@@ -51,8 +55,8 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     }
 
     /// <summary>
-    /// Reads the limit from a local replica, without a quorum. If the read fails, the last known limit applies, or no
-    /// limit if none is known.
+    /// Reads the identity's watch limit from a local replica, without a quorum. If the read fails, the last known limit
+    /// applies. If no limit is known, watches are not limited.
     /// </summary>
     private async Task<long?> FindLimitAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {

@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Limits, per source address, the load that invalid tokens put on the group. Any caller can invent tokens, and proving
-/// one invalid requires a quorum read. This type is thread-safe.
+/// Limits the load that invalid access tokens from each IP address put on the Raft group. Any caller can invent tokens,
+/// and proving that a token is invalid requires a quorum read. This type is thread-safe.
 /// </summary>
 internal sealed class WrongTokens(TimeProvider time)
 {

@@ -21,8 +21,8 @@ using Orleans.Runtime.MembershipService.SiloMetadata;
 namespace Coordinator.Server.Hosts;
 
 /// <summary>
-/// Hosts peers in a silo of a dedicated Orleans cluster. HTTP is served from the start, and native clients are served
-/// once the cluster is bootstrapped.
+/// Runs Raft peers as grains in a silo of a dedicated Orleans cluster. HTTP requests are served from the start.
+/// WebSocket clients are served once the cluster is bootstrapped.
 /// </summary>
 internal sealed class OrleansHost : SiloHost
 {
@@ -84,9 +84,9 @@ internal sealed class OrleansHost : SiloHost
     }
 
     /// <param name="orleans">Must have an <see cref="OrleansHostOptions.Address"/>.</param>
-    /// <param name="url">Where clients reach this silo; null: that is not told.</param>
-    /// <param name="restore">What a new cluster is made of; null: of nothing.</param>
-    /// <param name="serve">Called now, and again when there is more for <see cref="SiloHost.Configure"/> to put in.</param>
+    /// <param name="url">The URL at which clients reach this silo, or null to advertise none.</param>
+    /// <param name="restore">The snapshot to restore into a new cluster, or null to create an empty cluster.</param>
+    /// <param name="serve">Called now, and again whenever <see cref="SiloHost.Configure"/> has more endpoints to add.</param>
     /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
     public static async Task<OrleansHost> StartAsync(
         string connectionString, ServerOptions options, OrleansHostOptions orleans, Uri? url, ClusterRestore? restore,
@@ -122,8 +122,8 @@ internal sealed class OrleansHost : SiloHost
     }
 
     /// <summary>
-    /// Builds a host that is never started while the process waits for PostgreSQL, so that the code is already
-    /// JIT-compiled for the real host.
+    /// Builds and discards an Orleans host, so that its code is already JIT-compiled when the real host is built. The
+    /// process calls this method while it waits for PostgreSQL to start.
     /// </summary>
     public static async Task WarmUpAsync(ServerOptions options, OrleansHostOptions orleans)
     {
@@ -157,7 +157,10 @@ internal sealed class OrleansHost : SiloHost
         }
     }
 
-    /// <summary>Always waits for the start to end, so that no stage runs after the host was stopped.</summary>
+    /// <summary>
+    /// Starts the Orleans silo and joins the cluster. Even after a fatal error, this method waits until startup has
+    /// ended, so that no Orleans lifecycle stage runs after the host is stopped.
+    /// </summary>
     private async Task JoinAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -166,7 +169,8 @@ internal sealed class OrleansHost : SiloHost
         if (first != starting)
         {
             await abandoned.CancelAsync();
-            // The fatal error is the cause, and it is thrown below.
+            // Ignore the exception from the canceled startup. The real cause is the fatal error, which "await first"
+            // throws below.
             await starting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         _hasStarted = starting.IsCompletedSuccessfully;
@@ -196,7 +200,7 @@ internal sealed class OrleansHost : SiloHost
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Services.AddSingleton(loggers);
-        // StopSignals handles the process's signals instead of the host lifetime.
+        // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         // These options apply to clients that connect through the Orleans cluster.
         builder.Services.Configure<HttpInterfaceOptions>(clients =>

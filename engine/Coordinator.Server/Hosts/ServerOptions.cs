@@ -32,8 +32,8 @@ internal sealed record ServerOptions
         ElectionTicks = (int)Math.Ceiling(ElectionTimeout / HeartbeatInterval),
         HeartbeatTicks = 1,
         CheckEntries = StateCheckEntries,
-        // Groups can quiesce because either all peers are in this process or the silos detect the loss of a leader's
-        // silo.
+        // Let idle groups quiesce, that is, stop sending heartbeats. This is safe because either all peers are in this
+        // process, or the silos detect the loss of a leader's silo without heartbeats.
         QuiesceElections = 2,
     };
 }

@@ -11,7 +11,8 @@ using Npgsql;
 namespace Coordinator.Server.Hosts;
 
 /// <summary>
-/// The base class of hosts, which run this process's peers and serve its clients. No peer writes after disposal.
+/// The base class of the hosts that run this process's Raft peers and serve its clients. No peer writes to the database
+/// after the host is disposed.
 /// </summary>
 internal abstract class SiloHost : IAsyncDisposable
 {
@@ -24,29 +25,34 @@ internal abstract class SiloHost : IAsyncDisposable
     protected abstract IReadOnlyList<GroupGateway> Gateways { get; }
 
     /// <summary>
-    /// The first message for native clients, or null until the cluster id is known. Native clients are not served
-    /// before then.
+    /// The first message that a WebSocket client receives, or null until the cluster id is known. WebSocket clients are
+    /// not served before then.
     /// </summary>
     protected abstract Welcome? Welcome { get; }
 
-    /// <summary>Whether the cluster id is known, so that native clients are served.</summary>
+    /// <summary>Whether the cluster id is known. WebSocket clients are served only when this is true.</summary>
     internal bool IsFounded => Welcome is not null;
 
     /// <summary>The cluster id, which is available once the silo is ready.</summary>
     internal Guid ClusterId => Guid.Parse(Welcome!.ClusterId);
 
-    /// <summary>The gateways, ordered by group number.</summary>
+    /// <summary>The gateways of the Raft groups, ordered by group number.</summary>
     internal IReadOnlyList<GroupGateway> Groups => Gateways;
 
     /// <summary>The result of the last health check of this silo's databases, or null if none has run.</summary>
     public DatabaseHealth? DatabaseHealth => Gateways.Count == 0 ? null : Gateways[0].Database?.Invoke();
 
-    /// <summary>Returns the configuration size of each group that this silo leads.</summary>
+    /// <summary>
+    /// Returns the size of the stored configuration, in bytes, for each Raft group that this silo leads.
+    /// </summary>
     public IEnumerable<(int Group, long Bytes)> ConfigurationSizes() =>
         Gateways.Select(group => (group.Group, Leader: group.Leader())).Where(one => one.Leader is not null)
             .Select(one => (one.Group, one.Leader!.Status.ConfigurationBytes));
 
-    /// <summary>Returns the long waits of each group that this silo leads and has inspected.</summary>
+    /// <summary>
+    /// Returns the longest lock wait and the number of deadlocked sessions for each Raft group that this silo leads.
+    /// Groups that have not been inspected yet are omitted.
+    /// </summary>
     public IEnumerable<(int Group, LongWaits Waits)> FindLongWaits() =>
         Gateways.Select(group => (group.Group, Waits: group.LongWaits())).Where(one => one.Waits is not null).Select(one => (one.Group, one.Waits!.Value));
 
@@ -56,19 +62,22 @@ internal abstract class SiloHost : IAsyncDisposable
     {
     }
 
-    /// <summary>The end of the grace period after a restore, or null if no group is known to be in one.</summary>
+    /// <summary>
+    /// The end of the grace period after a restore, during which no locks are granted. Null if no group is known to be
+    /// in that period.
+    /// </summary>
     public DateTimeOffset? HeldBackUntil => Gateways.Max(group => group.GetStatus().HeldBackUntil);
 
     /// <summary>
-    /// Returns a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null if there
-    /// is none.
+    /// Returns the id of a silo that encrypts secret values with a key that is not in <paramref name="known"/>, or null
+    /// if there is no such silo.
     /// </summary>
     public string? FindOtherSecretKey(IReadOnlyList<uint> known) => Gateways.Count == 0 ? null
         : Gateways[0].SecretKeys().Where(other => !known.Contains(other.Key)).Select(other => other.Silo).FirstOrDefault();
 
     /// <summary>
-    /// Returns whether every admitted caller is allowed to administer the cluster, or null if that cannot be determined
-    /// now.
+    /// Returns whether every authenticated caller is allowed to administer the cluster, or null if that cannot be
+    /// determined now.
     /// </summary>
     public async Task<bool?> MayAllAdministerAsync(CancellationToken stopping)
     {
@@ -96,8 +105,8 @@ internal abstract class SiloHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// The largest wall clock offset of another silo, positive if that silo is ahead. Null if no other silo is
-    /// connected.
+    /// The largest difference between another silo's wall clock and this silo's. The value is positive if the other
+    /// silo is ahead, and null if no other silo is connected.
     /// </summary>
     public virtual TimeSpan? ClockOffset => null;
 
@@ -113,7 +122,7 @@ internal abstract class SiloHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Adds the guards, authentication and all currently available client interfaces to the pipeline.
+    /// Adds the host and origin checks, authentication and all currently available client interfaces to the pipeline.
     /// </summary>
     public void Configure(IApplicationBuilder pipeline)
     {
@@ -123,7 +132,8 @@ internal abstract class SiloHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Like <see cref="Configure"/>, but for callers that the hosting application has already authenticated.
+    /// Adds the same middleware as <see cref="Configure"/> except authentication. Use this method when the hosting
+    /// application authenticates the callers.
     /// </summary>
     public void ConfigureBehindApplication(IApplicationBuilder pipeline)
     {

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Hosts;
 
 /// <summary>
-/// The problems found by the last check, for the status page. Left unattended, they would stop the silo or mislead its
-/// operator. This type is thread-safe.
+/// Holds the warnings from the last periodic check, for display on the status page. A warning describes a problem that
+/// could stop the silo or mislead its operator if it is not fixed. This type is thread-safe.
 /// </summary>
 internal sealed class SiloWarnings
 {
@@ -17,8 +17,8 @@ internal sealed class SiloWarnings
     }
 
     /// <summary>
-    /// Returns this silo's warnings, or null if the silo is hosted in an application, which does its own machine
-    /// monitoring.
+    /// Returns this silo's warnings. Returns null if the silo is hosted inside an application, because that application
+    /// is responsible for monitoring the machine.
     /// </summary>
     public static IReadOnlyList<SiloWarning>? Of(HttpContext context) => context.RequestServices?.GetService<SiloWarnings>()?.All;
 }

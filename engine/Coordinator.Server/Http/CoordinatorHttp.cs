@@ -14,8 +14,9 @@ namespace Coordinator.Silo.Http;
 public static class CoordinatorHttp
 {
     /// <summary>
-    /// Registers the options of the HTTP and WebSocket interfaces and configures Kestrel's limits to match. Connections
-    /// to clients that have disappeared are closed promptly.
+    /// Registers the services and options of the HTTP and WebSocket interfaces, and sets Kestrel's connection limits to
+    /// match the options. It also configures the listening sockets, so that connections to unreachable clients are
+    /// closed promptly.
     /// </summary>
     /// <param name="services">The service collection.</param>
     /// <param name="configure">An optional delegate that configures the options.</param>
@@ -34,8 +35,8 @@ public static class CoordinatorHttp
     }
 
     /// <summary>
-    /// Registers the services and socket options of the interfaces without imposing limits on the rest of the hosting
-    /// application.
+    /// Registers the services and socket options of the HTTP and WebSocket interfaces. It does not change Kestrel's
+    /// limits, which would affect the rest of the hosting application.
     /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaces(this IServiceCollection services)
     {
@@ -43,7 +44,9 @@ public static class CoordinatorHttp
         return services.AddInterfaceServices();
     }
 
-    /// <summary>Registers the services of the interfaces without changing the web server's socket options.</summary>
+    /// <summary>
+    /// Registers the services of the HTTP and WebSocket interfaces without changing the web server's socket options.
+    /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
     {
         services.AddSingleton<AccessRefusals>();
@@ -67,7 +70,7 @@ public static class CoordinatorHttp
         AllowedOrigins origins = new(options);
         HostAndOriginGuard guard = new(options, origins, logger);
         CrossOrigin crossOrigin = new(origins);
-        // Branches that are created later inherit this property.
+        // Record that this middleware was added. Pipeline branches that are created later inherit the property.
         app.Properties[nameof(HostAndOriginGuard)] = true;
         app.Use(next => context => exceptions.InvokeAsync(context, next));
         app.Use(next => context =>
@@ -83,11 +86,12 @@ public static class CoordinatorHttp
     /// Adds middleware that authenticates callers by access token or by another method that the options allow.
     /// </summary>
     /// <remarks>
-    /// Add it after <see cref="UseCoordinatorGuards"/> and before the interfaces. An application that authenticates
-    /// callers earlier in the pipeline needs it only to support tokens.
+    /// Add this middleware after <see cref="UseCoordinatorGuards"/> and before the HTTP and WebSocket interfaces. If
+    /// the application authenticates callers earlier in the pipeline, this middleware is needed only to support access
+    /// tokens.
     /// </remarks>
     /// <param name="app">The application builder.</param>
-    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    /// <param name="gateways">One gateway per Raft group, ordered by group number.</param>
     public static void UseCoordinatorAuthentication(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -96,12 +100,14 @@ public static class CoordinatorHttp
     }
 
     /// <summary>
-    /// Compensates for middleware that the application did not add. Each interface calls this method.
+    /// Checks that the application added the required middleware. The HTTP and WebSocket interfaces call this method
+    /// when they are mapped.
     /// </summary>
     /// <remarks>
-    /// If the options require authentication and <see cref="UseCoordinatorAuthentication"/> was not called, it adds
-    /// authentication that also trusts the application's own. A missing <see cref="UseCoordinatorGuards"/> only logs a
-    /// warning, because the allowed host names may not be configured.
+    /// If the options require authentication and <see cref="UseCoordinatorAuthentication"/> was not called, this method
+    /// adds authentication middleware that also accepts users whom the application has authenticated. If
+    /// <see cref="UseCoordinatorGuards"/> was not called, this method only logs a warning, because the allowed host
+    /// names may not be configured.
     /// </remarks>
     internal static void AddWhatIsMissing(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
@@ -130,20 +136,20 @@ public static class CoordinatorHttp
         context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingAnswer.WriteAsync(context));
 
     /// <summary>
-    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
-    /// its root.
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. The web console is served at
+    /// the root path.
     /// </summary>
     /// <param name="app">The application builder.</param>
-    /// <param name="gateway">The gateway of the cluster's only group.</param>
+    /// <param name="gateway">The gateway of the cluster's only Raft group.</param>
     public static void MapCoordinatorHttp(this IApplicationBuilder app, GroupGateway gateway) =>
         MapCoordinatorHttp(app, [gateway]);
 
     /// <summary>
-    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. Browsers get the console at
-    /// its root.
+    /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. The web console is served at
+    /// the root path.
     /// </summary>
     /// <param name="app">The application builder.</param>
-    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    /// <param name="gateways">One gateway per Raft group, ordered by group number.</param>
     public static void MapCoordinatorHttp(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -158,7 +164,8 @@ public static class CoordinatorHttp
         // ASP.NET Core routing is not used, because the router parses the raw request target.
         app.Run(context =>
         {
-            // Limit only this request, because the application may accept larger bodies on other routes.
+            // Set the body size limit for this request only, because the hosting application may accept larger bodies
+            // on its other routes.
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
                 body.MaxRequestBodySize = HttpInterfaceOptions.BodyBytesMax;
             return ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : router.RouteAsync(context);

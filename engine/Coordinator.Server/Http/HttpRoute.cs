@@ -7,13 +7,13 @@ namespace Coordinator.Server.Http;
 internal delegate Task RouteHandler(HttpContext context, RequestTarget target, string[] parameter);
 
 /// <summary>
-/// A method and path of the HTTP interface. Every route in the router's list is served, documented and fuzzed. The only
-/// other paths are the console's files.
+/// An endpoint of the HTTP interface, which consists of a method, a path template and a handler. Every route in
+/// <see cref="HttpRouter.Routes"/> is served, documented and fuzz-tested.
 /// </summary>
-/// <param name="Method">The HTTP method. GET also handles HEAD.</param>
+/// <param name="Method">The HTTP method. A GET route also handles HEAD.</param>
 /// <param name="Template">
-/// Literal segments and parameters. A parameter matches one segment, except "{name}", which matches all remaining
-/// segments and can occur at most once.
+/// The path, made of literal segments and parameters. A parameter matches one segment. The exception is "{name}", which
+/// matches any number of segments and can occur at most once.
 /// </param>
 internal sealed record HttpRoute(string Method, string Template, RouteHandler Handler)
 {
@@ -21,7 +21,8 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
 
     private readonly string[] _parts = Template[1..].Split('/');
 
-    // Compare case-sensitively, as Kestrel does. It expects a response body for "HeAD".
+    // Compare the method case-sensitively, as Kestrel does. For example, Kestrel does not treat "HeAD" as HEAD and
+    // expects a response body for it.
     public bool Serves(string method) =>
         method == Method || (method == HttpMethods.Head && Method == HttpMethods.Get);
 
@@ -34,8 +35,8 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
             return Fits(_parts, segments) ? Parameters(_parts, segments) : null;
         int tail = _parts.Length - name - 1;
         int count = segments.Length - name - tail;
-        // An empty name before a verb matches and is rejected as invalid later. An empty name at the end is the
-        // collection's path.
+        // A path with an empty resource name before an action such as /acquire matches, and the name is rejected as
+        // invalid later. A path that ends without a name does not match, because it addresses the whole collection.
         return count >= (tail == 0 ? 1 : 0)
             && Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..])
                 ? segments[name..^tail].ToArray()

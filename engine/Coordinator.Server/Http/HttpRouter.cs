@@ -5,7 +5,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Routes a request by matching the segments of its raw target before they are decoded.</summary>
+/// <summary>Routes a request by matching the segments of its raw URL path, before they are percent-decoded.</summary>
 internal sealed class HttpRouter(
     CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRefusals refusals)
 {
@@ -68,7 +68,10 @@ internal sealed class HttpRouter(
             : Problems.MethodNotAllowedAsync(context, AllowedOf(others));
     }
 
-    /// <summary>Returns the templates that add an action to the name in any of the given routes.</summary>
+    /// <summary>
+    /// Returns the path templates that extend one of the given routes with an action after the resource name, such as
+    /// "/v1/locks/{name}/acquire".
+    /// </summary>
     private string[] VerbsOf(List<HttpRoute> named) =>
     [
         .. Routes.Select(route => route.Template).Where(template => named.Any(route =>

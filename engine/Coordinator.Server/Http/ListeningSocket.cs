@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Creates the web server's listening socket. Accepted connections inherit its options, which close a connection soon
-/// after its client disappears, so that a dead client does not keep waiting for a lock.
+/// Creates the web server's listening socket. Accepted connections inherit the socket's keep-alive options, which close
+/// a connection soon after its client becomes unreachable. This prevents a dead client from staying in a lock's wait
+/// queue.
 /// </summary>
 internal static class ListeningSocket
 {
@@ -16,8 +17,9 @@ internal static class ListeningSocket
     private const int ProbeSeconds = 5;
     private const int ProbesMax = 3;
 
-    // TCP_USER_TIMEOUT, which .NET has no name for. Keep-alive probes are not sent while data, such as an event
-    // stream's, is unacknowledged. Without this option, Linux retransmits that data for about 15 minutes.
+    // The value of the Linux option TCP_USER_TIMEOUT, for which .NET has no constant. TCP sends no keep-alive probes
+    // while sent data is unacknowledged, which is common for an event stream. Without this option, Linux would
+    // retransmit that data for about 15 minutes before closing the connection.
     private const int LinuxUserTimeout = 18;
 
     /// <summary>

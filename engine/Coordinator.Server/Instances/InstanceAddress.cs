@@ -6,8 +6,9 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Determines the address at which other instances reach this instance. It is the local address of the route to the
-/// database, which all instances can reach. With a local database, it is the loopback address.
+/// Determines the IP address at which other application instances reach this instance. It uses the local address of the
+/// network route to the database, because all instances can reach that network. If the database is on this machine, the
+/// result is the loopback address.
 /// </summary>
 internal static class InstanceAddress
 {
@@ -27,7 +28,7 @@ internal static class InstanceAddress
             }
             catch (SocketException)
             {
-                // This host is unavailable, so try the next.
+                // This database host is unavailable, so try the next host in the connection string.
             }
         }
         return await TowardsAsync(hosts[^1], database.Port, cancellationToken);
@@ -44,7 +45,8 @@ internal static class InstanceAddress
             (host, port) = (name, given);
         foreach (IPAddress address in await Dns.GetHostAddressesAsync(host, cancellationToken))
         {
-            // Connecting a UDP socket sends nothing and only selects the route.
+            // Connecting a UDP socket sends no packets. It only makes the operating system select a route and a local
+            // address.
             using Socket way = new(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
             try
             {

@@ -6,25 +6,31 @@ using Npgsql;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>The application's database. Every connection uses the data source's current credentials.</summary>
+/// <summary>The application's database. Every new connection uses the data source's current credentials.</summary>
 /// <param name="ConnectionString">The connection string, without a rotating password.</param>
-/// <param name="DataSource">The application's data source, or a placeholder that only provides credentials.</param>
+/// <param name="DataSource">
+/// The application's data source. If the application supplied only a connection string, this is a data source that
+/// serves only to provide the credentials.
+/// </param>
 internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
 {
     private const int MessageSeconds = 10;
     private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>Creates the database from the options.</summary>
+    /// <summary>
+    /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
+    /// </summary>
     /// <exception cref="DatabaseRefusedException">The connection string is invalid.</exception>
     public static InstanceDatabase Of(InstanceOptions options)
     {
-        // The reader also accepts a postgres:// URL.
+        // Normalize the connection string with ConnectionStringReader, which also accepts a postgres:// URL.
         string connectionString = ConnectionStringReader.Read(options.DataSource?.ConnectionString ?? options.ConnectionString).ConnectionString;
         return new InstanceDatabase(connectionString, options.DataSource ?? Source(connectionString, options));
     }
 
     /// <summary>
-    /// Adds instructions to an exception whose PostgreSQL message does not say how to fix the problem.
+    /// Returns an exception that explains how to fix a known PostgreSQL error, such as missing privileges or a
+    /// connection pooler. Other exceptions are returned unchanged.
     /// </summary>
     public Exception Explain(Exception fault) => fault switch
     {
@@ -59,11 +65,12 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     }
 
     /// <summary>
-    /// Creates the database, as needed in a fresh checkout, because the migration that would create it may need a lock
-    /// first.
+    /// Creates the application's database. In a new development environment it may not exist yet, and the application's
+    /// migration that would create it may need a lock first.
     /// </summary>
     /// <exception cref="DatabaseRefusedException">
-    /// The user is not allowed to create it. The message contains the statement to run.
+    /// The database user is not allowed to create the database. The message contains the statement for an administrator
+    /// to run.
     /// </exception>
     public async Task CreateAsync(CancellationToken cancellationToken)
     {
@@ -111,8 +118,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public NpgsqlDataSource OpenTables() => OrleansTables.UnpooledSource(ConnectionString, DataSource);
 
     /// <summary>
-    /// Opens an unpooled data source for messages between instances. Commits do not wait for the disk, because a
-    /// message lost in a crash is equivalent to one lost in transit.
+    /// Opens an unpooled data source for the messages that instances exchange through the database. Commits do not wait
+    /// for the disk, because losing a message in a database crash is no worse than losing it on the network.
     /// </summary>
     public NpgsqlDataSource OpenMessages()
     {

@@ -1,6 +1,8 @@
 namespace Coordinator.Server.Instances;
 
-/// <summary>Log messages of an instance, with stable event ids 4500 to 4549.</summary>
+/// <summary>
+/// Log messages of an application instance that hosts Coordinator, with stable event ids 4500 to 4549.
+/// </summary>
 internal static partial class InstanceLog
 {
     public const string Category = "Coordinator";
@@ -15,7 +17,7 @@ internal static partial class InstanceLog
         "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/in-application.md)")]
     public static partial void DoesNotReach(ILogger log, string own, string address, int port);
 
-    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance, which is retrying: {Why}")]
+    [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}")]
     public static partial void TakesNoPart(ILogger log, string why);
 
     [LoggerMessage(4504, LogLevel.Information, "Locks and settings are available in this instance again")]

@@ -4,7 +4,8 @@ using Npgsql;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Options that control how an application instance joins the cluster that the application's instances form.
+/// Options that control how an application instance hosts Coordinator and connects to the application's other
+/// instances.
 /// </summary>
 public sealed class InstanceOptions
 {
@@ -21,7 +22,8 @@ public sealed class InstanceOptions
     public string ConnectionString { get; set; } = "";
 
     /// <summary>
-    /// Reads <see cref="ConnectionString"/> from its source again to pick up a new password. Null if it never changes.
+    /// A delegate that reads <see cref="ConnectionString"/> from the configuration again, to pick up a rotated
+    /// password. Null if the connection string never changes.
     /// </summary>
     internal Func<string?>? ReadAgain { get; set; }
 
@@ -38,7 +40,8 @@ public sealed class InstanceOptions
     public NpgsqlDataSource? DataSource { get; set; }
 
     /// <summary>
-    /// Gets or sets the address at which other instances reach this instance. It can be a router's address.
+    /// Gets or sets the IP address at which other instances reach this instance. It can be the address of a router that
+    /// forwards to this instance.
     /// </summary>
     /// <value>
     /// The default is <see langword="null"/>, which uses the local address from which this instance reaches the
@@ -57,8 +60,8 @@ public sealed class InstanceOptions
     public InstanceConnections Connections { get; set; }
 
     /// <summary>
-    /// Gets or sets the folder in which this machine records the database's progress, so that a database restored from
-    /// an old backup is detected.
+    /// Gets or sets the local folder in which this instance records the latest write that it has seen in the database.
+    /// Coordinator uses the record to detect that the database was restored from an older backup.
     /// </summary>
     /// <value>
     /// The default is <see langword="null"/>, which uses a folder in the user's profile, or a temporary folder if there
@@ -70,7 +73,9 @@ public sealed class InstanceOptions
     /// Gets or sets a value indicating whether to accept the database as it is, even if it was emptied or restored from
     /// a backup.
     /// </summary>
-    /// <remarks>Enable this option for a single start of all instances.</remarks>
+    /// <remarks>
+    /// After such an event, enable this option for one start of all instances, and then disable it again.
+    /// </remarks>
     /// <value>
     /// The default is the configuration value <c>Coordinator:TrustStorage</c>, or <see langword="false"/> if that is
     /// not set.
@@ -79,8 +84,8 @@ public sealed class InstanceOptions
 }
 
 /// <summary>
-/// Specifies how the instances of an application communicate with each other. All instances use the same mode. If their
-/// options differ, the instance that starts last decides.
+/// Specifies how the instances of an application communicate with each other. All instances use the same mode. If they
+/// are configured with different modes, all of them switch to the mode of the instance that started last.
 /// </summary>
 public enum InstanceConnections
 {

@@ -3,28 +3,33 @@ using Npgsql;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>An instance with direct connections, as listed in the database.</summary>
-/// <param name="Generation">A number that changes at each start.</param>
-/// <param name="AliveAt">The time of its last heartbeat. It writes one every 5 s.</param>
+/// <summary>
+/// An application instance that accepts direct connections, as listed in the Orleans membership table.
+/// </summary>
+/// <param name="Generation">A number that changes each time the instance starts.</param>
+/// <param name="AliveAt">The time of the instance's last heartbeat, which it writes every 5 s.</param>
 internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
 
 /// <summary>
-/// Detects a running instance that this instance cannot reach, for example behind a firewall. Orleans would retry for
-/// minutes and then not name the instance.
+/// Detects a running instance that this instance cannot reach, for example because of a firewall. Orleans itself would
+/// retry for minutes and then fail without naming the instance.
 /// </summary>
 /// <remarks>
-/// An instance that has exited but is still listed is not reported, because its heartbeats must continue throughout the
-/// failed attempts.
+/// An instance is reported only if it keeps writing heartbeats while the connection attempts fail. An instance that has
+/// exited but is still listed is therefore not reported.
 /// </remarks>
 /// <param name="isReached">
-/// Returns whether an instance responds at the endpoint. It throws on a database failure, which says nothing about
-/// reachability.
+/// Returns whether an instance responds at the endpoint. It throws on a database failure, so that the failure is not
+/// mistaken for an unreachable instance.
 /// </param>
 internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<bool>> isReached, TimeProvider time)
 {
     private const int Active = 3;
 
-    /// <summary>Long enough that an instance that is only starting, stopping or busy is not reported.</summary>
+    /// <summary>
+    /// How long an instance must be unreachable before it is reported. The time is long enough that an instance that is
+    /// only starting, stopping or busy is not reported.
+    /// </summary>
     private static readonly TimeSpan MissedMin = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<(IPEndPoint, int)> _reached = [];

@@ -19,11 +19,12 @@ namespace Coordinator.Server.Instances;
 internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, CancellationToken Ending);
 
 /// <summary>
-/// Runs an instance's silo in the cluster's current connection mode: directly with Orleans, or through the database.
-/// When one instance changes the mode, all instances follow.
+/// Runs an application instance's silo in the cluster's current connection mode. The instances either connect directly
+/// with Orleans or exchange messages through the database. When one instance changes the mode, all instances switch to
+/// it.
 /// </summary>
 /// <param name="isForDevelopment">
-/// Whether to trust the database as it is, because developers drop and recreate their databases.
+/// Whether to skip the check for a rolled-back database, because developers often drop and recreate their databases.
 /// </param>
 /// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
 internal sealed class InstanceRun(
@@ -34,7 +35,8 @@ internal sealed class InstanceRun(
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Differs from Orleans' default port, which the application's own Orleans silo may need when it starts later.
+    /// The port at which the search for a free silo port begins. It differs from Orleans' default port, which the
+    /// application's own Orleans silo may need when it starts later.
     /// </summary>
     private const int FirstPort = 17_400;
 
@@ -93,10 +95,11 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Returns the primary instance's row. This instance's configured mode is applied only once, because an instance
-    /// that starts later can override it.
+    /// Reads the database row of the primary instance, which exists only if instances communicate through the database.
+    /// The first call also applies this instance's configured connection mode to the cluster. Later calls do not, so
+    /// that an instance that starts later can change the mode.
     /// </summary>
-    /// <returns>Null if instances connect directly.</returns>
+    /// <returns>The row, or null if instances connect directly.</returns>
     private async Task<Keeper?> FindKeeperAsync(NpgsqlDataSource tables)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
@@ -114,10 +117,10 @@ internal sealed class InstanceRun(
         await serve(new RunningHost(host, host.Founded, ending.Token), ending);
     }
 
-    /// <summary>Runs the silo with direct connections.</summary>
+    /// <summary>Runs the silo with direct connections between instances.</summary>
     /// <returns>
-    /// After a switch to the database mode, the shutdown of the old host, which the caller does not need to await
-    /// before continuing.
+    /// A task for the shutdown of the host. It is still running if the cluster has switched to communication through
+    /// the database, and the caller can start the new host without waiting for it.
     /// </returns>
     private async Task<Task> RunDirectlyAsync(
         InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet)
@@ -166,8 +169,9 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Cancels both sources when a starting instance switches the cluster to the database mode. Until then, it checks
-    /// that this instance can reach the other instances.
+    /// Waits until another instance switches the cluster to communication through the database, and then cancels
+    /// <paramref name="changed"/> and <paramref name="ending"/>. While it waits, it periodically checks that this
+    /// instance can reach the other instances.
     /// </summary>
     private async Task FollowOthersAsync(
         NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, CancellationTokenSource changed, CancellationTokenSource ending)
@@ -210,13 +214,13 @@ internal sealed class InstanceRun(
         }
         catch (Exception e) when (IsPassing(e))
         {
-            // A database outage is logged elsewhere.
+            // Ignore the database failure, because InstanceOutages logs it.
         }
     }
 
     /// <summary>
-    /// Returns whether the exception is transient. Npgsql reports a connection that broke between two commands as if
-    /// the application had closed it.
+    /// Returns whether the exception is a transient database failure. This includes InvalidOperationException, which
+    /// Npgsql throws for a connection that broke between two commands.
     /// </summary>
     private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
 
@@ -224,15 +228,17 @@ internal sealed class InstanceRun(
     {
         DataFolder = folder.Path,
         Witness = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
-        // More peers in one database would multiply the writes without tolerating any additional failure.
+        // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
+        // tolerating any additional failure.
         Peers = 1,
-        // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
+        // Pass the encryption keys to the silo, which announces its key id to the other instances. An instance without
+        // a key then rejects writes of secret values instead of storing them as plaintext.
         Interfaces = interfaces,
     };
 
     /// <summary>
-    /// Returns the default data folder. Each database gets its own folder, because the folder records that database's
-    /// progress.
+    /// Returns the default data folder. Each database gets its own folder, because the folder holds the durability
+    /// marker that detects a rollback of that database.
     /// </summary>
     private static string FolderFor(string connectionString)
     {

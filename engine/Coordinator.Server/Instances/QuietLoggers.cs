@@ -7,26 +7,28 @@ namespace Coordinator.Server.Instances;
 /// at each start.
 /// </summary>
 /// <remarks>
-/// Orleans' warnings are lowered to debug level. They concern calls to an instance that has just exited, or settings
-/// that belong to the application. The silo and the client log any effect on locks and settings themselves.
+/// Orleans' warnings are lowered to debug level. They are about calls to an instance that has just exited, or about
+/// runtime settings that the application controls. If a problem affects locks or settings, the silo or the client logs
+/// it separately.
 /// </remarks>
 /// <param name="application">The application's logger factory.</param>
 /// <param name="tellsOfTrust">
-/// Whether to log the reminder that the database is trusted as it is, which matters only if an operator requested that.
+/// Whether to log the warning that <c>TrustStorage</c> is enabled. It is omitted in development, where the option is
+/// enabled automatically.
 /// </param>
 internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust) : ILoggerFactory
 {
     private const int StorageTrusted = 3046;
 
     /// <summary>
-    /// The event ids with which components report a database outage on every attempt. The instance logs an outage once
-    /// instead.
+    /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
+    /// debug level, because the instance logs each outage once.
     /// </summary>
     private static readonly FrozenSet<int> OfOutages = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
 
     public ILogger CreateLogger(string categoryName) => new Quiet(
         application.CreateLogger(categoryName), tellsOfTrust,
-        // Within the silo, only Orleans uses Polly.
+        // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo.
         isOfOrleans: categoryName == "Polly" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
 
     public void AddProvider(ILoggerProvider provider) => application.AddProvider(provider);

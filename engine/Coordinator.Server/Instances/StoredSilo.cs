@@ -4,7 +4,10 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>Serves a client's reads from a stored state, as a silo would. Commands are rejected.</summary>
+/// <summary>
+/// A gateway that serves queries from a state that was read from the database, while no silo is running yet. Commands
+/// are rejected.
+/// </summary>
 internal sealed class StoredSilo(CoordinationState state) : GroupGateway
 {
     private const string ReadOnly = "Settings are read-only until the application has started.";

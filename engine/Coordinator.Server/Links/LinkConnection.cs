@@ -11,10 +11,10 @@ using Google.Protobuf;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// One open link, from its handshake until it closes. After <see cref="RunAsync"/> completes, its resources are
-/// released and it delivers no more messages.
+/// One open connection between this silo and another, from the end of its handshake until it closes. After
+/// <see cref="RunAsync"/> completes, the connection's resources are released and it delivers no more messages.
 /// </summary>
-[SuppressMessage("Reliability", "CA1001", Justification = "It needs no disposal unless its wait handle is used.")]
+[SuppressMessage("Reliability", "CA1001", Justification = "A CancellationTokenSource needs no disposal unless its wait handle is used.")]
 internal sealed class LinkConnection
 {
     private const int ChecksPerPing = 2;
@@ -65,7 +65,10 @@ internal sealed class LinkConnection
 
     public bool TrySend(Envelope envelope) => _outbox.TrySend(envelope);
 
-    /// <summary>Sends the facts that have changed. This method is not thread-safe.</summary>
+    /// <summary>
+    /// Sends the other silo the parts of this silo's status (<see cref="SiloFacts"/>) that have changed since the last
+    /// call. This method is not thread-safe.
+    /// </summary>
     public void Tell(SiloFacts facts)
     {
         foreach (SiloFacts piece in _told.Next(facts))
@@ -97,11 +100,12 @@ internal sealed class LinkConnection
     }
 
     /// <summary>Delivers incoming messages until the connection closes.</summary>
-    /// <returns>The reason why it closed.</returns>
+    /// <returns>The reason why the connection closed.</returns>
     public async Task<string> RunAsync()
     {
         Task sending = SendAsync();
-        // All links share one timer, so the process wakes once for all of them.
+        // All links share one timer for their liveness checks, so that the process wakes up once per interval instead
+        // of once per link.
         var ticks = TickSource.Of(_context.Time, _context.Options.PingInterval / ChecksPerPing);
         Action check = CheckLiveness;
         ticks.Add(check);
@@ -126,7 +130,8 @@ internal sealed class LinkConnection
     }
 
     /// <summary>
-    /// Fails or cancels everything that was in flight. Call this once, after <see cref="RunAsync"/> has completed.
+    /// Fails or cancels all forwarded requests and snapshots that were still in flight on this connection. Call this
+    /// method once, after <see cref="RunAsync"/> has completed.
     /// </summary>
     public async Task FinishAsync()
     {
@@ -221,7 +226,7 @@ internal sealed class LinkConnection
         return problem;
     }
 
-    // Skip an envelope that this version cannot read, instead of closing the link and losing the other messages.
+    // Skip a peer message that this version cannot read, instead of closing the link and losing the other messages.
     private void Deliver(Envelope? envelope, string? refused)
     {
         if (envelope is not null)
@@ -248,18 +253,20 @@ internal sealed class LinkConnection
 
     private static long MicrosecondsOf(DateTimeOffset time) => (time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
-    // Count checks instead of elapsed time. After a pause of this process, data that arrived in the meantime is then
-    // read before the link is declared dead.
+    // Count failed checks instead of measuring elapsed time. If this process is paused, it then gets a chance to read
+    // the data that arrived during the pause before it declares the link dead.
     private void CheckLiveness()
     {
         bool wasSilent = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
         bool isStuck = !Exchange(ref _seen.Sending, _outbox.MessageBeingSent) && _seen.Sending != 0;
         _failedChecks = (wasSilent ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
         double checksMax = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
-        // One side's pings and their pongs show both sides that the other is alive.
+        // Normally only the silo that opened the connection sends pings, because a ping and its pong show both silos
+        // that the link is alive. The other silo pings only after a silence or to confirm the delivery of a snapshot.
         if (++_checks % ChecksPerPing == 0 && (_handshake.IsDialer || _failedChecks.Silent >= ChecksPerPing || _outbox.AwaitsPong))
             _outbox.Ping(number => Volatile.Write(ref _lastPing, new PingTime(number, _context.Time.GetUtcNow())));
-        // Abort on a separate task, because the checks of the other links run on the same timer.
+        // Abort on a separate task, so that the abort does not delay the checks of the other links, which run on the
+        // same timer.
         if (_failedChecks.Silent >= checksMax)
             _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
         else if (_failedChecks.Stuck >= checksMax)

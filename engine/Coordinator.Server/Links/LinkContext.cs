@@ -4,15 +4,15 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The state that all links of one silo share.</summary>
+/// <summary>The state that is shared by all of one silo's links to other silos.</summary>
 internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, TimeProvider time, ILogger log)
 {
     private volatile ByteString _clusterId = ByteString.Empty;
     private volatile LinkOptions _options = options;
 
     /// <summary>
-    /// A random id for this process. A caller with a known silo id and another process id is either that silo after a
-    /// restart or a second process that claims its id.
+    /// A random id for this process. If a known silo id connects with a different process id, either that silo has
+    /// restarted or a second process is using its silo id.
     /// </summary>
     public ByteString Process { get; } = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ProcessBytes));
 
@@ -32,8 +32,9 @@ internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, Ti
     public LogRateLimiter LogLimiter { get; } = new(options.RefusalLogInterval, time);
 
     /// <summary>
-    /// Separate from <see cref="LogLimiter"/>, so that rejected callers cannot suppress the message that this silo
-    /// itself was rejected.
+    /// The rate limiter for log messages about rejected incoming connections. It is separate from
+    /// <see cref="LogLimiter"/>, so that these messages cannot suppress the message that another silo has rejected this
+    /// one.
     /// </summary>
     public LogRateLimiter RefusedCallerLogLimiter { get; } = new(options.RefusalLogInterval, time);
 

@@ -4,7 +4,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The callbacks through which a silo's links notify the host.</summary>
+/// <summary>The callbacks through which a silo's links to other silos notify the host.</summary>
 /// <remarks>
 /// Callbacks run on the links' threads. For each remote silo, they run one at a time between <see cref="LinkUp"/> and
 /// <see cref="LinkLost"/>. A callback must not block, because that stalls the link.
@@ -13,24 +13,27 @@ namespace Coordinator.Silo.Links;
 public sealed record LinkHandlers
 {
     /// <summary>
-    /// Gets the callback for a complete message, including a snapshot, from a peer on the given silo.
+    /// Gets the callback that receives each complete Raft message or snapshot. Its first argument is the id of the
+    /// sending silo.
     /// </summary>
     public required Action<string, Envelope> Received { get; init; }
 
     /// <summary>
-    /// Gets the callback that runs when a link opens, before anything is received from the given silo.
+    /// Gets the callback that runs when a link to another silo opens, before any message is received on it. Its
+    /// argument is the id of that silo.
     /// </summary>
     public Action<string> LinkUp { get; init; } = _ => { };
 
     /// <summary>
-    /// Gets the callback that runs as soon as a connection closes or is declared dead. Followers of a leader on that
-    /// silo then start a pre-vote (rule 26).
+    /// Gets the callback that runs as soon as the link to another silo closes or is declared dead. If that silo hosts a
+    /// Raft leader, the followers on this silo can then start an election without waiting for a timeout (safety rule
+    /// 26).
     /// </summary>
     public Action<string> LinkLost { get; init; } = _ => { };
 
     /// <summary>
-    /// Gets the callback that runs when messages to the given silo were dropped because the queue was full or there is
-    /// no link.
+    /// Gets the callback that runs when messages to another silo were dropped because the send queue was full or the
+    /// link was down. Its argument is the id of that silo.
     /// </summary>
     public Action<string> Unreachable { get; init; } = _ => { };
 
@@ -41,10 +44,10 @@ public sealed record LinkHandlers
 
     public Action<string, SiloFacts> FactsReceived { get; init; } = (_, _) => { };
 
-    /// <summary>Gets the callback for a rejected handshake with the given silo.</summary>
+    /// <summary>Gets the callback that runs when another silo rejects this silo's handshake.</summary>
     /// <remarks>
     /// Only rejections that are authenticated with the cluster secret are reported. After
-    /// <see cref="LinkRefusal.SiloIdTaken"/>, this process must stop (rule 27).
+    /// <see cref="LinkRefusal.SiloIdTaken"/>, this process must stop (safety rule 27).
     /// </remarks>
     public Action<string, LinkRefusal, string> Refused { get; init; } = (_, _, _) => { };
 

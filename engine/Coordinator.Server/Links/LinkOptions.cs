@@ -4,7 +4,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>Options for a silo's links. They set a limit on every queue and on all incoming data.</summary>
+/// <summary>
+/// Options for a silo's links to other silos. They limit the size of every queue and of all incoming data.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LinkOptions
 {
@@ -19,18 +21,22 @@ public sealed record LinkOptions
     public required ReadOnlyMemory<byte> Secret { get; init; }
 
     /// <summary>
-    /// Gets the secret's original bytes if converting them to the text in <see cref="Secret"/> was lossy, or an empty
-    /// value otherwise. Two silos that both have these bytes compare them too.
+    /// Gets the original bytes of the cluster secret if they are not valid UTF-8, or an empty value otherwise. In that
+    /// case <see cref="Secret"/> is a lossy conversion, so the handshake also compares the original bytes when both
+    /// silos provide them.
     /// </summary>
     public ReadOnlyMemory<byte> ExactSecret { get; init; }
 
     /// <summary>
-    /// Gets a second secret that callers can authenticate with during a rotation, or an empty value if there is none.
-    /// This silo never uses it to open a connection.
+    /// Gets a second cluster secret that is accepted from connecting silos while the secret is being rotated, or an
+    /// empty value if there is none. This silo never uses it to open a connection.
     /// </summary>
     public ReadOnlyMemory<byte> AcceptedSecret { get; init; }
 
-    /// <inheritdoc cref="ExactSecret"/>
+    /// <summary>
+    /// Gets the original bytes of <see cref="AcceptedSecret"/> if they are not valid UTF-8, or an empty value
+    /// otherwise.
+    /// </summary>
     public ReadOnlyMemory<byte> ExactAcceptedSecret { get; init; }
 
     /// <summary>Gets the endpoint on which this silo listens for other silos. Port 0 selects any free port.</summary>
@@ -40,8 +46,8 @@ public sealed record LinkOptions
     public required IReadOnlyList<LinkPeer> Peers { get; init; }
 
     /// <summary>
-    /// Gets the maximum bytes of peer messages that can be queued on one link. The same limit applies separately to
-    /// forwarded requests and responses. The default is 64 MiB.
+    /// Gets the maximum total size, in bytes, of the Raft peer messages that can be queued on one link. The same limit
+    /// applies separately to forwarded requests and responses. The default is 64 MiB.
     /// </summary>
     public long OutgoingBytesMax { get; init; } = 64L * 1024 * 1024;
 
@@ -66,14 +72,14 @@ public sealed record LinkOptions
     public int SnapshotsWaitingMax { get; init; } = 16;
 
     /// <summary>
-    /// Gets the maximum number of pending forwarded requests on one link in each direction, excluding watches and
-    /// waiting acquires. The default is 4,096.
+    /// Gets the maximum number of pending forwarded requests on one link in each direction. Watches and acquire
+    /// requests that wait are not counted. The default is 4,096.
     /// </summary>
     public int OpenRequestsMax { get; init; } = 4_096;
 
     /// <summary>
-    /// Gets the maximum number of forwarded watches and waiting acquires on one link in each direction. The default is
-    /// 65,536.
+    /// Gets the maximum number of forwarded watches and waiting acquire requests on one link in each direction. The
+    /// default is 65,536.
     /// </summary>
     public int OpenWaitsMax { get; init; } = 65_536;
 
@@ -89,8 +95,8 @@ public sealed record LinkOptions
     public TimeSpan DeadAfter { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// Gets how long the connected process has to respond when another process claims its silo id. The default is 1
-    /// second.
+    /// Gets how long an already connected silo has to respond to a ping when another process connects with the same
+    /// silo id. The default is 1 second.
     /// </summary>
     public TimeSpan AliveWait { get; init; } = TimeSpan.FromSeconds(1);
 
@@ -106,7 +112,8 @@ public sealed record LinkOptions
     public TimeSpan UnreachableInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Gets the minimum interval between two log entries for the same rejection. The default is 1 minute.
+    /// Gets the minimum interval between two log entries for the same kind of handshake rejection. The default is 1
+    /// minute.
     /// </summary>
     public TimeSpan RefusalLogInterval { get; init; } = TimeSpan.FromMinutes(1);
 

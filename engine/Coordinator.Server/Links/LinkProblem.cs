@@ -1,6 +1,9 @@
 namespace Coordinator.Server.Links;
 
-/// <summary>Problems, other than rejections, that a link logs at most once per interval.</summary>
+/// <summary>
+/// The kinds of link problems whose log messages are rate-limited. Handshake rejections are rate-limited too, but use
+/// <c>LinkRefusal</c> instead.
+/// </summary>
 internal enum LinkProblem
 {
     MessageTooLarge,

@@ -18,8 +18,9 @@ public sealed record LinkStatus(
     bool IsUp, long MessagesSent, long BytesSent, long MessagesReceived, long BytesReceived, long PeerMessagesDropped)
 {
     /// <summary>
-    /// Gets the minimum amount by which the other silo's wall clock is ahead of this silo's, or <see langword="null"/>
-    /// if it has not been measured. Only one of the two silos measures it regularly.
+    /// Gets the estimated amount by which the other silo's wall clock is ahead of this silo's, or
+    /// <see langword="null"/> if it has not been measured. The estimate is conservative, because it excludes the
+    /// difference that network delay could explain. Only the silo that opened the link measures it regularly.
     /// </summary>
     public TimeSpan? ClockOffset { get; init; }
 }

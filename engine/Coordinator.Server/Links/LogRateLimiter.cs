@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Limits a repeated log message to once per interval. The keys come from the configuration and from enums, never from
-/// the network, so remote callers cannot make the dictionary grow.
+/// Limits a repeated log message to once per interval. Messages are keyed by a configured silo id and an enum value,
+/// never by data from the network, so remote callers cannot make the dictionary grow.
 /// </summary>
 internal sealed class LogRateLimiter(TimeSpan interval, TimeProvider time)
 {

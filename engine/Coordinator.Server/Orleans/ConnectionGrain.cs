@@ -14,12 +14,12 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// The silo's end of a client connection over grain calls, placed in the client's own silo if possible and served like
-/// any native connection.
+/// The server side of a client connection that runs over Orleans grain calls instead of a WebSocket. The grain is
+/// placed in the client's own silo if possible, and it serves the same protocol as a WebSocket connection.
 /// </summary>
 /// <remarks>
-/// A client that stops polling is disconnected, and its pending requests are abandoned. The grain never migrates,
-/// because pending requests cannot move with it.
+/// The client polls for messages. A client that stops polling is disconnected, and its pending requests are abandoned.
+/// The grain never migrates, because pending requests cannot move with it.
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "OnDeactivateAsync disposes of it.")]
 [Reentrant]
@@ -37,7 +37,7 @@ internal sealed class ConnectionGrain(
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly GrainCallWebSocket _socket = new();
 
-    // A stopping silo waits for all pending grain calls, so polls must end when it stops.
+    // A stopping silo waits for all pending grain calls, so the client's long polls must end when the silo stops.
     private readonly CancellationTokenSource _stopping =
         CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
     private Task? _running;
@@ -55,7 +55,7 @@ internal sealed class ConnectionGrain(
         if (_running is { } running)
             await running.WaitAsync(cancellationToken);
         _socket.Dispose();
-        // This source is linked to the silo's token, which outlives the grain.
+        // Dispose of the token source to unlink it from the silo's shutdown token, which outlives the grain.
         _stopping.Dispose();
     }
 
@@ -68,13 +68,15 @@ internal sealed class ConnectionGrain(
 
     public async Task<byte[]?> ReceiveAsync(long number)
     {
-        // The client may poll before its first message has arrived.
+        // The connection is not required to be open here, because the client may poll before its first message has
+        // arrived.
         if (number != _received)
             throw Broken(number, _received);
         _polls++;
         try
         {
-            // Do not cancel this when the silo stops. The connection then sends a goodbye message and closes.
+            // Do not cancel this read when the silo stops. The client must still receive the goodbye message that the
+            // connection sends before it closes.
             byte[]? message = await _socket.ReadForClientAsync(PollPatience, _time);
             if (message is not null)
                 _received++;
@@ -90,7 +92,8 @@ internal sealed class ConnectionGrain(
     public Task CloseAsync()
     {
         _socket.CompleteInput();
-        // The connection was never opened, so nothing else would end a pending poll.
+        // If the connection was never opened, abort the socket here, because nothing else would end the client's
+        // pending poll.
         if (_running is null)
             _socket.Abort();
         DeactivateOnIdle();
@@ -138,7 +141,9 @@ internal sealed class ConnectionGrain(
         }
     }
 
-    /// <summary>Closes the connection of a dead client. A live client always has a poll pending.</summary>
+    /// <summary>
+    /// Closes the connection if the client has stopped polling. A live client always has a poll pending.
+    /// </summary>
     private void GiveUpIfSilent()
     {
         if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > SilenceMax)

@@ -19,12 +19,12 @@ public static class CoordinatorSiloBuilderExtensions
     /// </summary>
     /// <remarks>
     /// Use the same options on every silo that calls this method. It registers <see cref="CoordinatorClient"/> as a
-    /// service unless the application has already registered one. To serve HTTP and native clients too, call
-    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline with the list of
-    /// <see cref="Grains.GroupGateway"/> that this method registers.
+    /// service unless the application has already registered one. It also registers a list of
+    /// <see cref="Grains.GroupGateway"/> objects. To serve HTTP and WebSocket clients too, pass that list to
+    /// <c>MapCoordinatorHttp</c> and <c>MapCoordinatorWire</c> in the application's pipeline.
     /// </remarks>
     /// <param name="builder">The silo builder.</param>
-    /// <param name="options">The options of the groups.</param>
+    /// <param name="options">The options of the Raft groups.</param>
     /// <returns>The silo builder, for chaining.</returns>
     public static ISiloBuilder UseCoordinator(this ISiloBuilder builder, OrleansGroupOptions options)
     {

@@ -19,13 +19,16 @@ internal sealed partial class DeadSiloCleanup(
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Far longer than a process takes to exit after it stops listening.</summary>
+    /// <summary>
+    /// How long to wait for a silo's process to exit after it has stopped listening. A normal exit takes far less time.
+    /// </summary>
     private static readonly TimeSpan EndMax = TimeSpan.FromSeconds(5);
 
     private readonly ILogger _logger = loggers.CreateLogger("Coordinator");
 
     /// <summary>
-    /// Subscribes at a stage in which this silo is listening but has not read the membership table yet.
+    /// Subscribes the cleanup to the Orleans lifecycle stage in which this silo is listening but has not read the
+    /// membership table yet.
     /// </summary>
     public void Participate(ISiloLifecycle lifecycle) => lifecycle.Subscribe(
         nameof(DeadSiloCleanup), ServiceLifecycleStage.RuntimeServices, DeclareAsync, _ => Task.CompletedTask);
@@ -42,8 +45,8 @@ internal sealed partial class DeadSiloCleanup(
         bool areDeclared = true;
         foreach (SiloAddress dead in active.Zip(isDead).Where(silo => silo.Second).Select(silo => silo.First))
             areDeclared &= await DeclareAsync(dead, cancellationToken);
-        // Record this silo only after the cleanup, so that the next start repeats the cleanup if this process dies
-        // first.
+        // Overwrite the record of the previous silo only after a successful cleanup, so that the next start repeats the
+        // cleanup if this process dies first.
         if (areDeclared)
             previous.Replace(own.SiloAddress);
     }
@@ -68,13 +71,15 @@ internal sealed partial class DeadSiloCleanup(
         return false;
     }
 
-    /// <summary>Monitors a silo that rejects connections until its state is certain.</summary>
+    /// <summary>
+    /// Determines whether a silo that is listed as active is dead, and keeps checking until the result is certain.
+    /// </summary>
     /// <returns>
-    /// True if the silo is dead. False if it is reachable, is unresponsive (which Orleans detects) or is no longer a
-    /// member.
+    /// True if the silo is dead. False if it is reachable, is no longer a member, or hangs, which is left to Orleans'
+    /// failure detection.
     /// </returns>
     /// <exception cref="StartupException">
-    /// The silo is alive, but one of the two silos cannot reach the other.
+    /// The silo is alive, but it cannot reach this silo or this silo cannot reach it.
     /// </exception>
     private async Task<bool> IsDeadAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
@@ -82,12 +87,14 @@ internal sealed partial class DeadSiloCleanup(
         {
             if (signs.HasEnded(silo) == true)
                 return true;
-            // Do not probe this silo's own endpoint, because the probe would reach this silo.
+            // Do not probe an endpoint that is now this silo's own, because the probe would reach this silo instead of
+            // the listed one.
             if (!silo.Endpoint.Equals(own.SiloAddress.Endpoint) && !await SiloEndpoint.IsDesertedAsync(silo.Endpoint, cancellationToken))
             {
                 if (IsReachedBy(silo))
                     return false;
-                // A silo that is merely listed, as in a copy of another cluster's database, must not block the start.
+                // Fail only if the other silo is known to be alive. A stale entry, such as one in a copy of another
+                // cluster's database, must not block startup.
                 if (signs.Lives(silo))
                     throw NotReached(own.SiloAddress, silo);
             }
@@ -105,8 +112,8 @@ internal sealed partial class DeadSiloCleanup(
     }
 
     /// <summary>
-    /// Returns whether the other silo can reach this silo, which a silo on another machine cannot do at a loopback
-    /// address. A silo without process information may be on this machine.
+    /// Returns whether the given silo can reach this silo. It cannot if it runs on another machine and this silo has a
+    /// loopback address. A silo whose machine is unknown is assumed to be on this machine.
     /// </summary>
     private bool IsReachedBy(SiloAddress silo) => !IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address)
         || IPAddress.IsLoopback(silo.Endpoint.Address) || !signs.IsElsewhere(silo);

@@ -12,11 +12,11 @@ internal static class FailedSiloStart
     /// <summary>How long the silo can take to record its shutdown in the membership table.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Call this method only after the start has ended.</summary>
+    /// <summary>Stops the silo. Call this method only after the failed start attempt has completed.</summary>
     public static async Task StopAsync(OrleansSilo silo)
     {
-        // Orleans stops only a running silo. Stopping the lifecycle directly is no alternative, because the silo's
-        // disposal would then wait forever.
+        // Orleans stops a silo only if its status is Running, so set that status first. Stopping the lifecycle directly
+        // does not work, because disposing the silo would then wait forever.
         SetStatus(silo, "Running");
         using CancellationTokenSource timeout = new(StopTimeout);
         try
@@ -25,12 +25,13 @@ internal static class FailedSiloStart
         }
         finally
         {
-            // Disposal waits for this status. The stage that sets it does not run if the silo could not open its ports.
+            // Disposing the silo waits for the Terminated status. Set it here, because Orleans never sets it if the
+            // silo could not open its ports.
             SetStatus(silo, "Terminated");
         }
     }
 
-    /// <summary>Orleans has no public way to set the status.</summary>
+    /// <summary>Sets the silo's internal status through reflection, because Orleans has no public API for it.</summary>
     private static void SetStatus(OrleansSilo silo, string name)
     {
         PropertyInfo? status = typeof(OrleansSilo).GetProperty("SystemStatus", BindingFlags.Instance | BindingFlags.NonPublic);

@@ -4,8 +4,9 @@ using System.Threading.Channels;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// A WebSocket over grain calls, which is the silo's end of a client connection inside an Orleans cluster. Only a few
-/// messages are buffered in each direction, so a fast sender gets backpressure as on a network.
+/// A WebSocket implementation whose messages are carried by grain calls. It is the server side of a client connection
+/// inside an Orleans cluster. Only a few messages are buffered in each direction, so a fast sender gets backpressure as
+/// on a network.
 /// </summary>
 internal sealed class GrainCallWebSocket : WebSocket
 {
@@ -38,7 +39,8 @@ internal sealed class GrainCallWebSocket : WebSocket
     {
         try
         {
-            // Apply the timeout to the wait, not to a read. An abandoned read would consume a message and lose it.
+            // Apply the timeout to WaitToReadAsync instead of ReadAsync. A read that timed out would stay pending and
+            // would consume and lose the next message.
             return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(patience, time)
                 && _toClient.Reader.TryRead(out byte[]? message) ? message : [];
         }

@@ -5,14 +5,15 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Closes the session of the silo's grains during shutdown, after the last grain has deactivated and while the cluster
-/// is still reachable. Their locks are then released immediately instead of at session expiry.
+/// Closes the Coordinator session that this silo's grains share when the silo shuts down. This happens after the last
+/// grain has deactivated and while the cluster is still reachable. The grains' locks are then released immediately
+/// instead of when the session expires.
 /// </summary>
 internal sealed class GrainsSessionCloser(
     IServiceProvider services, ISiloStatusOracle silos, SiloEnding ending) : ILifecycleParticipant<ISiloLifecycle>
 {
-    // Grains use the first factory, and the application's other services use the second. Both are resolved lazily
-    // because they are created with the silo.
+    // Grains use IGrainFactory, and the application's other services use IClusterClient. Both are resolved lazily,
+    // because they are created together with the silo.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IGrainFactory>(), services.GetRequiredService<IClusterClient>()];
 
@@ -33,8 +34,8 @@ internal sealed class GrainsSessionCloser(
     }
 
     /// <summary>
-    /// Drains the clients. This is needed even if other silos could handle a late call, because they may be stopping
-    /// too.
+    /// Signals the shutdown and drains the calls of this silo's Coordinator clients. Draining is needed even if other
+    /// silos could handle a late call, because those silos may be stopping too.
     /// </summary>
     private async Task DrainAsync()
     {
@@ -43,8 +44,9 @@ internal sealed class GrainsSessionCloser(
     }
 
     /// <summary>
-    /// Returns whether a new connection can succeed. Local connections close when the silo begins to stop, and a new
-    /// one would be placed here again until the other silos know about the shutdown.
+    /// Returns whether a client in this silo can open a new connection. Connection grains in this silo close when it
+    /// begins to stop. Until the other silos know about the shutdown, Orleans would place a new connection grain in
+    /// this silo again, and that connection would fail too.
     /// </summary>
     private bool ReachesOthers() => !ending.Token.IsCancellationRequested || (silos.CurrentStatus != SiloStatus.Active && !IsAlone);
 }

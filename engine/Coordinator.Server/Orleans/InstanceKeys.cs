@@ -17,12 +17,12 @@ using Orleans.Connections.Security;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Encrypts traffic between instances without any setup. Each instance generates a key pair at startup and registers
-/// its certificate's hash in the database.
+/// Encrypts the traffic between silos (instances) without any configuration. Each silo generates a key pair at startup
+/// and registers its certificate's hash in a database table.
 /// </summary>
 /// <remarks>
-/// Connections are made only with holders of a registered certificate's key. Write access to that table therefore
-/// implies cluster membership, but reading the table or a backup of it grants nothing.
+/// A silo connects only with silos that have the private key of a registered certificate. Write access to the table is
+/// therefore enough to join the cluster, but read access to the table or to a backup is not.
 /// </remarks>
 internal sealed class InstanceKeys : IAsyncDisposable
 {
@@ -48,8 +48,10 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     internal X509Certificate2 Own => _own;
 
-    /// <summary>Generates and registers this instance's key.</summary>
-    /// <param name="application">The source of the credentials, or null to use the connection string.</param>
+    /// <summary>Generates this silo's key pair and registers its certificate in the database.</summary>
+    /// <param name="application">
+    /// The application's data source, whose credentials are used, or null to use the connection string.
+    /// </param>
     /// <exception cref="NpgsqlException">The database is unavailable.</exception>
     public static async Task<InstanceKeys> OpenAsync(
         string connectionString, NpgsqlDataSource? application, TimeProvider time, CancellationToken cancellationToken)
@@ -86,11 +88,11 @@ internal sealed class InstanceKeys : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether an instance, possibly this one, responds at the endpoint. A proxy that accepts every connection
-    /// does not count.
+    /// Returns whether a silo with a registered certificate, possibly this silo, responds at the endpoint. A proxy that
+    /// merely accepts the connection does not count.
     /// </summary>
     /// <exception cref="NpgsqlException">
-    /// The endpoint responded, but the database is unavailable to identify it.
+    /// The endpoint presented a certificate, but the database is unavailable to verify it.
     /// </exception>
     public async Task<bool> AnswersAsync(IPEndPoint place, CancellationToken stopping)
     {
@@ -107,8 +109,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
                 {
                     TargetHost = HostName,
                     ClientCertificates = [_own],
-                    // Query the database later, so that its failures and delays are not attributed to the remote
-                    // endpoint.
+                    // Only record the certificate's hash here and look it up after the handshake, so that a slow or
+                    // failing database is not mistaken for a failure of the remote endpoint.
                     RemoteCertificateValidationCallback = (_, remote, _, _) =>
                     {
                         answered = remote is null ? null : SHA256.HashData(remote.GetRawCertData());
@@ -119,12 +121,16 @@ internal sealed class InstanceKeys : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException || !stopping.IsCancellationRequested)
         {
-            // The endpoint may have presented a certificate before the failure.
+            // Ignore the failure. If the endpoint presented a certificate before it, that certificate is still checked
+            // below.
         }
         return answered is not null && (answered.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(answered));
     }
 
-    /// <summary>Unregisters the key, which must no longer be in use.</summary>
+    /// <summary>
+    /// Removes this silo's certificate from the database. Call this method only when no connection needs the
+    /// certificate anymore.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -137,7 +143,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            // The row is deleted after a week. It is harmless, because the private key disappears with this process.
+            // Ignore the failure. Other silos delete the leftover row after a week, and it is harmless because the
+            // private key exists only in this process.
         }
         await _database.DisposeAsync();
         _own.Dispose();
@@ -155,8 +162,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether the connection sends any data. Other instances probe this port, which must not be logged as a
-    /// failed handshake.
+    /// Returns whether the remote side sends any data. Other silos probe this port by connecting without sending, and
+    /// such a probe must not be logged as a failed TLS handshake.
     /// </summary>
     private static async Task<bool> SaysSomethingAsync(ConnectionContext connection)
     {
@@ -178,7 +185,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
         CertificateRequest request = new("CN=instance", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
         using X509Certificate2 made = request.CreateSelfSigned(now - Life, now + Life);
-        // TLS on Windows cannot use an ephemeral key.
+        // Windows cannot use an in-memory (ephemeral) private key for TLS, so export the certificate to PKCS #12 and
+        // load it again.
         return X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null);
     }
 
@@ -186,7 +194,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     private static async Task ListAsync(NpgsqlDataSource database, X509Certificate2 own, CancellationToken cancellationToken)
     {
-        // Also delete the keys of killed instances after a week.
+        // Register this silo's certificate. Also delete registrations that have not been renewed for a week, which were
+        // left by silos that were killed.
         await using NpgsqlCommand list = database.CreateCommand(
             """
             WITH old AS (DELETE FROM instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)
@@ -197,8 +206,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether the certificate is registered. The query is synchronous because TLS validation is, and new
-    /// connections between instances are rare.
+    /// Returns whether the certificate is registered in the database. The query is synchronous because the TLS
+    /// validation callback is synchronous. This is acceptable because new connections between silos are rare.
     /// </summary>
     internal bool IsListed(X509Certificate2 remote) => IsListed(HashOf(remote));
 
@@ -230,7 +239,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
             }
             catch (Exception e) when (DatabaseConnections.IsFault(e))
             {
-                // The next hourly renewal is sufficient.
+                // Ignore the database failure. The registration is renewed again in an hour, long before it expires.
             }
         }
     }

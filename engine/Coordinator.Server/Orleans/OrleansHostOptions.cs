@@ -22,11 +22,14 @@ internal record OrleansHostOptions
     /// </summary>
     public NpgsqlDataSource? DataSource { get; init; }
 
-    /// <summary>Whether a single peer recovers automatically when its database may have lost data.</summary>
+    /// <summary>
+    /// Whether a Raft group with a single peer recovers automatically when its database may have lost data.
+    /// </summary>
     public bool RenewsStorage { get; init; }
 
     /// <summary>
-    /// The address at which other silos and Orleans clients reach this silo, or null to use the client address.
+    /// The address at which other silos and Orleans clients reach this silo, or null to use the address on which the
+    /// silo serves HTTP clients.
     /// </summary>
     public IPAddress? Address { get; init; }
 
@@ -48,16 +51,23 @@ internal record OrleansHostOptions
     public int GatewayPort { get; init; }
 
     /// <summary>
-    /// Secures those connections without a certificate authority, or null if no such mechanism is used.
+    /// A callback that secures the Orleans connections with automatically generated keys instead of a certificate
+    /// authority, or null if such keys are not used.
     /// </summary>
     public Action<SiloConnectionOptions>? Secure { get; init; }
 
-    /// <summary>This silo's zone, or null if it has none. Peers are spread across zones.</summary>
+    /// <summary>
+    /// This silo's availability zone, or null if it has none. The peers of a Raft group are spread across zones.
+    /// </summary>
     public string? Zone { get; init; }
 
-    /// <summary>The peers' databases by name. If empty, all peers share the silo's database.</summary>
+    /// <summary>
+    /// The connection strings of the peers' databases, by database name. If empty, all peers share the silo's database.
+    /// </summary>
     public IReadOnlyDictionary<string, string> Databases { get; init; } = ReadOnlyDictionary<string, string>.Empty;
 
-    /// <summary>The delay after which a lost peer is replaced automatically, or null to never replace it.</summary>
+    /// <summary>
+    /// The delay after which a lost Raft peer is replaced automatically, or null if automatic replacement is disabled.
+    /// </summary>
     public TimeSpan? ReplaceLostPeersAfter { get; init; }
 }

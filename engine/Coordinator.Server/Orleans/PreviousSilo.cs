@@ -6,15 +6,16 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Records which silo last used this data folder. Only one silo can use a folder at a time, so that silo has exited,
-/// even if another process now listens on its port.
+/// Records which silo last used this data folder. Only one silo can use a data folder at a time. The recorded silo has
+/// therefore exited, even if another process now listens on its port.
 /// </summary>
 internal sealed class PreviousSilo(string dataFolder)
 {
     private readonly string _file = Path.Combine(dataFolder, "orleans.silo");
 
     /// <summary>
-    /// Identifies the folder. A copy has a different value, because the original's silo may still be running.
+    /// A value that identifies the data folder. A copy of the folder has a different value, so a silo that starts on a
+    /// copy does not assume that the original's silo has exited.
     /// </summary>
     private string FolderMark => FolderLock.MarkOf(dataFolder);
 

@@ -11,8 +11,9 @@ namespace Coordinator.Server.Orleans;
 /// data folder, so that firewall rules and gateway lists stay valid.
 /// </summary>
 /// <remarks>
-/// A configured port is never replaced. Silos that start together choose in turn, each after the previous silo is
-/// listening, because Orleans' sockets would share a port without an error.
+/// A configured port is never replaced. Silos that start together on one machine choose their ports one at a time, each
+/// after the previous silo is listening. Otherwise, two silos could choose the same port, and Orleans would bind both
+/// without an error.
 /// </remarks>
 internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
 {
@@ -68,7 +69,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         _ => Task.CompletedTask);
 
     /// <summary>Selects the next free ports after another program took the chosen ones.</summary>
-    /// <returns>False if a configured port is the cause, because it cannot be replaced.</returns>
+    /// <returns>False if the conflict involves an explicitly configured port, which cannot be replaced.</returns>
     public bool TryOthers()
     {
         bool isTaken = (_isSiloGiven && !ListenAddress.IsFree(new IPEndPoint(_address, Silo)))
@@ -90,7 +91,8 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     }
 
     /// <summary>
-    /// Lets the next silo choose its ports. Call this when this silo is listening or has failed to start.
+    /// Releases the port selection lock, so that the next silo on this machine can choose its ports. Call this method
+    /// when this silo is listening or has failed to start.
     /// </summary>
     public void EndTurn() => Interlocked.Exchange(ref _turn, null)?.Dispose();
 
@@ -108,7 +110,8 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The temporary folder is read-only, as in a container, or the file belongs to another user.
+            // Continue without the lock. The temporary folder may be read-only, as in a container, or the lock file may
+            // belong to another user.
             return null;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)

@@ -8,36 +8,40 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Releases;
 
 /// <summary>
-/// Has application instances validate a direct settings change before it is proposed, for the prefixes that the
-/// operator configures. If no instance is running, the change is accepted.
+/// Asks the running application instances to validate a configuration change before the change is written. This applies
+/// to writes outside a rollout, under the prefixes in <c>CheckedPrefixes</c>. If no instance is running, the change is
+/// accepted.
 /// </summary>
 internal static class CheckedSettings
 {
     /// <summary>
-    /// The time limit for a check. After 2.5 s without a response, a client considers the silo unavailable and retries
-    /// on another silo.
+    /// The time limit for validating a change. It must be below 2.5 s, after which a client without a response
+    /// considers the silo unavailable and retries on another silo.
     /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Limits concurrent checks. An instance reports on at most <see cref="ClusterRules.ReportedChecksMax"/> drafts,
-    /// and other silos run checks too.
+    /// Limits how many changes this silo has validated at the same time. An application instance reports results for at
+    /// most <see cref="ClusterRules.ReportedChecksMax"/> proposed changes, and other silos share that capacity.
     /// </summary>
     private static readonly SemaphoreSlim Turns = new(ClusterRules.ReportedChecksMax / 4);
 
-    /// <summary>Checks the command's changes.</summary>
-    /// <returns>The rejection, or null if no instance rejects them.</returns>
+    /// <summary>Asks the application instances to validate the configuration changes in the command.</summary>
+    /// <returns>
+    /// An error response if an instance rejects the changes or the validation cannot be completed, otherwise null.
+    /// </returns>
     public static async Task<CommandAnswer?> FindRefusalAsync(
         CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, CancellationToken abandoned)
     {
         List<StoredChange> changes = [.. ChangesOf(command)];
-        // A rollout has its own check.
+        // Skip commands that belong to a settings rollout, because a rollout validates its own changes.
         if (changes.Exists(change => ReleaseNames.IsRelease(change.Key)))
             return null;
         foreach (string prefix in prefixes)
         {
             StoredChange[] below = [.. changes.Where(change => change.Key.StartsWith(prefix, StringComparison.Ordinal))];
-            // A caller without write permission is rejected as usual, and its values are not sent to the instances.
+            // Skip the validation if the caller has no write permission, so that its values never reach the application
+            // instances. The command is rejected later by the regular permission check.
             if (below.Length == 0 || !await MayWriteAsync(group, below, caller, abandoned))
                 continue;
             try
@@ -48,7 +52,8 @@ internal static class CheckedSettings
             {
                 return new CommandAnswer { Result = new CommandResult { Error = e.Code }, Message = e.Message };
             }
-            // If the cluster is unavailable, the command itself reports that.
+            // Any other error means that the cluster is unavailable. Let the command proceed, so that it reports that
+            // error itself.
             catch (CoordinatorException)
             {
                 return null;

@@ -6,12 +6,16 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Releases;
 
 /// <summary>
-/// Drops rollouts that application instances cannot run with. The silo does this because the instances may lack write
-/// permission and the rollout's author may be gone. Concurrent drops by several silos take effect once.
+/// Cancels settings rollouts that application instances cannot run with. The silo does this itself, because the
+/// instances may lack write permission and the client that started the rollout may have disconnected. If several silos
+/// cancel the same rollout, it is canceled only once.
 /// </summary>
 internal static class FailedReleases
 {
-    /// <summary>The identity under which the cluster itself acts.</summary>
+    /// <summary>
+    /// The caller identity, with operator permissions, that the server uses when it validates or cancels a rollout on
+    /// its own behalf.
+    /// </summary>
     public static readonly Caller Cluster = new(new Identity { Name = "releases", Operator = true });
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
@@ -25,8 +29,8 @@ internal static class FailedReleases
             limit.CancelAfter(Patience);
             try
             {
-                // An instance's report is not trusted. Drop only a rollout that exists and has not been published to
-                // all instances.
+                // Do not trust the application instance's report. Cancel the rollout only if it exists and has not been
+                // published to all instances yet.
                 if (ResourceName.Problem(one.Key) is not null || !ReleaseNames.IsRelease(one.Key)
                     || await store.GetAsync(one.Key, limit.Token) is not { } entry || StoredRelease.Read(entry) is not { State: ReleaseState.Out } release
                     || release.Id != one.Id)
@@ -36,7 +40,8 @@ internal static class FailedReleases
                 await new ReleaseFlow(store, TimeProvider.System).DropAsync(release.Prefix, release.Id, one.Reason, isPublishedToo: false, limit.Token);
                 log.ReleaseDropped(release.Id, release.Prefix, one.Reason);
             }
-            // The leader's silo will report the rollout again.
+            // Only log the failure. The Raft leader's silo reports the failed rollout again, which retries the
+            // cancellation.
             catch (Exception e) when (e is CoordinatorException || (e is OperationCanceledException && !abandoned.IsCancellationRequested))
             {
                 log.ReleaseNotDropped(one.Id, e.Message);

@@ -6,7 +6,7 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Server.Releases;
 
-/// <summary>Accesses rollouts with the permissions of the caller that sent the request to this silo.</summary>
+/// <summary>Reads and writes settings rollouts through the gateway, with the permissions of the given caller.</summary>
 internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller) : IReleaseStore
 {
     public string Name => caller.Identity.Name.Length > 0 ? caller.Identity.Name : caller.Address;

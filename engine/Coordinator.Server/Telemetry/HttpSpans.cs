@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Names ASP.NET Core's request span and metric after the route template, which contains no lock names or keys. Health
-/// checks and metric scrapes are not traced.
+/// Labels ASP.NET Core's request span and request metric with the route template instead of the path, which would
+/// contain lock names and keys. Health checks and metric scrapes are not traced.
 /// </summary>
 internal static class HttpSpans
 {
@@ -14,10 +14,14 @@ internal static class HttpSpans
     private const string SpanName = "Microsoft.AspNetCore.Hosting.HttpRequestIn";
     private const string RouteTag = "http.route";
 
-    // Unless this switch is off, .NET 10 leaves the standard OpenTelemetry tags to an instrumentation package.
+    // By default, .NET 10 omits the standard OpenTelemetry tags from request spans and expects an instrumentation
+    // package to add them. Setting this switch to false makes ASP.NET Core add the tags.
     private const string TagsLeftOut = "Microsoft.AspNetCore.Hosting.SuppressActivityOpenTelemetryData";
 
-    /// <summary>Enables the standard tags. Call this before the web server is created.</summary>
+    /// <summary>
+    /// Makes ASP.NET Core add the standard OpenTelemetry tags to request spans. Call this method before the web server
+    /// is created.
+    /// </summary>
     public static void AskForTags() => AppContext.SetSwitch(TagsLeftOut, false);
 
     public static void Name(HttpContext context, HttpRoute route)
@@ -35,8 +39,8 @@ internal static class HttpSpans
     }
 
     /// <summary>
-    /// Detaches from the request's span. A native client's connection lasts for days, and its requests have their own
-    /// spans.
+    /// Excludes the current request from tracing and clears the current activity. This is used for WebSocket
+    /// connections, which last for days and whose individual requests have their own spans.
     /// </summary>
     public static void Leave()
     {

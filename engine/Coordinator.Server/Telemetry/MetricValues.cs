@@ -3,18 +3,23 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// The measurements of one instrument, by tags. The number of series is limited, and series beyond the limit are
-/// dropped. This type is thread-safe.
+/// Stores the measurements of one metric instrument, with one series for each combination of tags. The number of series
+/// is limited, and series beyond the limit are dropped. This type is thread-safe.
 /// </summary>
 internal abstract class MetricValues(Instrument instrument)
 {
-    /// <summary>Enough for a thousand groups and their peers, with headroom.</summary>
+    /// <summary>
+    /// The maximum number of series per instrument. It is enough for a thousand Raft groups and their peers.
+    /// </summary>
     protected const int SeriesMax = 16_384;
 
     public Instrument Instrument { get; } = instrument;
 
-    /// <summary>Creates the store for an instrument.</summary>
-    /// <returns>Null for instruments whose value is correct only if counted since process start.</returns>
+    /// <summary>Creates the measurement store for an instrument.</summary>
+    /// <returns>
+    /// The store, or null for an unsupported instrument such as an up-down counter, whose value is correct only if it
+    /// is collected from process start.
+    /// </returns>
     public static MetricValues? For(Instrument instrument) =>
         PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)
         : PrometheusNames.IsOf(instrument, typeof(Counter<>)) ? new CountedValues(instrument)

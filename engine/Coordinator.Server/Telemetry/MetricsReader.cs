@@ -3,15 +3,17 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Collects metrics for <c>/metrics</c>. Collection starts with the first read, so it costs nothing before then.
+/// Collects metrics for <c>/metrics</c>. Collection starts with the first request, so it costs nothing before then.
 /// </summary>
 /// <remarks>
-/// OpenTelemetry's Prometheus exporter is available only as a prerelease. Up-down counters are omitted, because their
-/// value requires counting since process start.
+/// This class exists because OpenTelemetry's Prometheus exporter is available only as a prerelease. Up-down counters
+/// are omitted, because their value is correct only if it is collected from process start.
 /// </remarks>
 internal sealed class MetricsReader : IDisposable
 {
-    /// <summary>The meters that a silo exports: its own, HTTP requests and the runtime.</summary>
+    /// <summary>
+    /// The names of the meters that a silo exports. They cover Coordinator itself, HTTP requests and the .NET runtime.
+    /// </summary>
     public static readonly IReadOnlyList<string> Meters = ["Coordinator", "Microsoft.AspNetCore.Hosting", "System.Runtime"];
 
     private static readonly Lazy<MetricsReader> OfProcess = new(() => new MetricsReader(instrument => Meters.Contains(instrument.Meter.Name)));
@@ -60,7 +62,7 @@ internal sealed class MetricsReader : IDisposable
 
     public void Dispose() => _listener.Dispose();
 
-    // Use a separate lock from reading, because polling an instrument can create other instruments.
+    // Do not use the _reading lock here, because polling an instrument during a read can create other instruments.
     private void Add(MetricValues values, MeterListener listener)
     {
         lock (_changing)

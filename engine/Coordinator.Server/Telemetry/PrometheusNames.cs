@@ -26,7 +26,10 @@ internal static class PrometheusNames
 
     public static bool IsOf(Instrument instrument, Type kind) => instrument.GetType().GetGenericTypeDefinition() == kind;
 
-    /// <summary>Sanitizes a metric or label name. OpenTelemetry names contain no other special characters.</summary>
+    /// <summary>
+    /// Replaces the characters that Prometheus does not allow in a metric or label name. OpenTelemetry names can
+    /// contain only these three such characters.
+    /// </summary>
     public static string Plain(string name) => name.Replace('.', '_').Replace('-', '_').Replace('/', '_');
 
     // A unit in braces is only an annotation and adds no suffix.

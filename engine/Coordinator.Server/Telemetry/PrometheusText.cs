@@ -46,7 +46,9 @@ internal sealed class PrometheusText
     }
 
     /// <summary>Writes a histogram.</summary>
-    /// <param name="counts">The number of values in each bucket, followed by the number above the last bound.</param>
+    /// <param name="counts">
+    /// The number of values in each bucket. The last element is the number of values above the highest bound.
+    /// </param>
     public void Histogram(string labels, double[] bounds, long[] counts, double sum)
     {
         string before = labels.Length == 0 ? "" : labels + ",";

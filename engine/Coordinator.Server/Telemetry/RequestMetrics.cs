@@ -14,14 +14,16 @@ internal static class RequestMetrics
     private static readonly Meter Meter = new(PeerMetrics.MeterName);
 
     private static readonly Histogram<double> Duration = Meter.CreateHistogram(
-        "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire waits for the lock.",
+        "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire request waits for the lock.",
         null, PeerMetrics.Latency);
 
     private static readonly Counter<long> QuotaRefusals = Meter.CreateCounter<long>(
         "coordinator.quota.refusals", "{refusal}", "Number of requests rejected because they would exceed a quota.");
 
-    /// <summary>Counts a rejection.</summary>
-    /// <param name="quota">The kind of quota, from a small fixed set. It must never be a caller's name.</param>
+    /// <summary>Counts a request that was rejected for exceeding a quota.</summary>
+    /// <param name="quota">
+    /// The kind of quota. It becomes a metric tag, so it must come from a small fixed set and never be a caller's name.
+    /// </param>
     public static void RefusedByQuota(string quota) =>
         QuotaRefusals.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
 

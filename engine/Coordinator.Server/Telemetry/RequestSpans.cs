@@ -6,8 +6,8 @@ using Coordinator.Server.Http;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Creates a span for each request of a native client, as a child of the client's span. HTTP requests use ASP.NET
-/// Core's spans; see <see cref="HttpSpans"/>.
+/// Creates a tracing span for each request on a WebSocket connection, as a child of the client's span. HTTP requests
+/// use ASP.NET Core's spans instead, which <see cref="HttpSpans"/> adjusts.
 /// </summary>
 internal static class RequestSpans
 {
@@ -21,7 +21,7 @@ internal static class RequestSpans
     {
         if (!Source.HasListeners() || NameOf(frame) is not { } name)
             return null;
-        // Ignore a malformed parent. The request then starts a new trace.
+        // Ignore a malformed traceparent value. The request then starts a new trace.
         _ = ActivityContext.TryParse(frame.TraceParent, null, isRemote: true, out ActivityContext parent);
         return Source.StartActivity(name, ActivityKind.Server, parent);
     }
@@ -40,17 +40,20 @@ internal static class RequestSpans
         if (error == ErrorCode.Ok)
             return;
         span.SetTag("error.type", Enum.GetName(error));
-        // A rejection by the state machine is a normal response, so only server errors mark the span as failed.
+        // Only server errors mark the span as failed. An error such as "lock not acquired" is a normal response.
         if (Problems.StatusOf(error) >= StatusCodes.Status500InternalServerError)
             span.SetStatus(ActivityStatusCode.Error);
     }
 
-    /// <summary>Returns the operation name that the metrics use, or null if the request gets no span.</summary>
+    /// <summary>
+    /// Returns the span name for a request, which is the operation name that the metrics use. Returns null if the
+    /// request is not traced.
+    /// </summary>
     private static string? NameOf(ClientFrame frame) => frame.BodyCase switch
     {
         ClientFrame.BodyOneofCase.Command => Enum.GetName(frame.Command.OperationCase),
         ClientFrame.BodyOneofCase.Query => Enum.GetName(frame.Query.QueryCase),
-        // Every instance sends a report every few seconds.
+        // Do not trace status reports from application instances, because every instance sends one every few seconds.
         ClientFrame.BodyOneofCase.Cluster when frame.Cluster.RequestCase == ClusterRequest.RequestOneofCase.ReportInstance => null,
         ClientFrame.BodyOneofCase.Cluster => Enum.GetName(frame.Cluster.RequestCase),
         _ => null,

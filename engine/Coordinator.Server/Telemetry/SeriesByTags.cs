@@ -1,14 +1,15 @@
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Finds the series for a set of tags without allocating, because it is called for every request. This type is
-/// thread-safe.
+/// Maps each set of metric tags to its time series. A lookup does not allocate, because it runs for every request. This
+/// type is thread-safe.
 /// </summary>
 internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
     where TSeries : class
 {
     /// <summary>
-    /// Operations and error codes have at most a few hundred combinations, and only a few in practice.
+    /// The maximum number of series. The tags are the operation and the error code, which have at most a few hundred
+    /// combinations.
     /// </summary>
     private const int SeriesMax = 1_000;
 

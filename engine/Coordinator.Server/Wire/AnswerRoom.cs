@@ -1,8 +1,9 @@
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// A byte budget for large responses that wait until a connection's client has read earlier ones. Waiters are served in
-/// FIFO order. The budget is never exceeded, except by a single response that is larger than the whole budget.
+/// A memory budget for the large responses of one connection that cannot be sent until the client has read earlier
+/// responses. Requests that wait for budget are served in FIFO order. The budget is never exceeded, except by a single
+/// response that is larger than the whole budget.
 /// </summary>
 internal sealed class AnswerRoom(long bytesMax)
 {
@@ -10,7 +11,7 @@ internal sealed class AnswerRoom(long bytesMax)
     private readonly LinkedList<Waiter> _waiting = new();
     private long _taken;
 
-    /// <summary>Creates an empty reservation, which its owner must dispose.</summary>
+    /// <summary>Creates an empty reservation in the budget for one response. The caller must dispose it.</summary>
     public Share Open() => new(this);
 
     private bool TryTake(int bytes)
@@ -40,7 +41,8 @@ internal sealed class AnswerRoom(long bytesMax)
         {
             lock (_lock)
             {
-                // The waiter may have been served concurrently.
+                // The waiter may have been given its bytes just as it was canceled. In that case, return the bytes to
+                // the budget.
                 if (waiter.List is null)
                     _taken -= bytes;
                 else
@@ -95,8 +97,8 @@ internal sealed class AnswerRoom(long bytesMax)
         }
 
         /// <summary>
-        /// Releases the reservation and waits for one of the given size. Waiting while holding a reservation could
-        /// deadlock.
+        /// Releases the currently reserved bytes, and then waits until the given number of bytes can be reserved. The
+        /// bytes are released first, because waiting while holding them could deadlock.
         /// </summary>
         public async Task HaveAsync(int bytes, CancellationToken abandoned)
         {

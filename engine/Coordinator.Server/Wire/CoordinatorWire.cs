@@ -10,33 +10,33 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Provides extension methods that add the native client interface, a WebSocket at /v1/connect, to an ASP.NET Core
-/// application.
+/// Provides extension methods that add the WebSocket interface, which the .NET client uses, to an ASP.NET Core
+/// application at /v1/connect.
 /// </summary>
 public static class CoordinatorWire
 {
-    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <summary>Adds the WebSocket interface that the .NET client uses.</summary>
     /// <remarks>
-    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which rejects foreign origins, and before
-    /// <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which
+    /// Call this method after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which rejects foreign origins, and
+    /// before <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which
     /// handles all remaining requests.
     /// </remarks>
     /// <param name="app">The application builder.</param>
-    /// <param name="gateway">The gateway of the cluster's only group.</param>
+    /// <param name="gateway">The gateway of the cluster's only Raft group.</param>
     /// <param name="welcome">
-    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// The first message that each client receives. This method fills in the protocol version and the number of groups.
     /// </param>
     public static void MapCoordinatorWire(this IApplicationBuilder app, GroupGateway gateway, Welcome welcome) =>
         MapCoordinatorWire(app, [gateway], welcome);
 
-    /// <summary>Adds the WebSocket interface for native clients.</summary>
+    /// <summary>Adds the WebSocket interface that the .NET client uses.</summary>
     /// <remarks>
-    /// Add it after <see cref="CoordinatorHttp.UseCoordinatorGuards"/> and before <c>MapCoordinatorHttp</c>.
+    /// Call this method after <see cref="CoordinatorHttp.UseCoordinatorGuards"/> and before <c>MapCoordinatorHttp</c>.
     /// </remarks>
     /// <param name="app">The application builder.</param>
-    /// <param name="gateways">One gateway per group, ordered by group number.</param>
+    /// <param name="gateways">One gateway per Raft group, ordered by group number.</param>
     /// <param name="welcome">
-    /// The first message that each client receives. The protocol version and the number of groups are filled in.
+    /// The first message that each client receives. This method fills in the protocol version and the number of groups.
     /// </param>
     public static void MapCoordinatorWire(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, Welcome welcome)
     {
@@ -50,7 +50,7 @@ public static class CoordinatorWire
         told.ProtocolVersion = Limits.ProtocolVersion;
         WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), told, options, InterfaceServices.TimeOf(app), logger);
         CancellationToken stopping = InterfaceServices.StoppingOf(app);
-        // Pings detect a dead connection within the interval plus the timeout.
+        // WebSocket pings detect a dead connection within PingInterval plus PingTimeout.
         app.UseWebSockets(new WebSocketOptions
         {
             KeepAliveInterval = options.PingInterval,
@@ -66,7 +66,8 @@ public static class CoordinatorWire
         if (!context.WebSockets.IsWebSocketRequest)
         {
             context.Response.Headers.Upgrade = "websocket";
-            // Kestrel closes the connection after a response whose Connection header lacks "keep-alive".
+            // Announce "close" explicitly, because Kestrel closes the connection after any response whose Connection
+            // header lacks "keep-alive".
             context.Response.Headers.Connection = "upgrade, close";
             await Problems.WriteAsync(context, ErrorCode.InvalidRequest,
                 "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);
@@ -82,8 +83,8 @@ public static class CoordinatorWire
         }
         catch (Exception e)
         {
-            // Log here, because the response has started and earlier middleware could not distinguish this failure from
-            // a client disconnect.
+            // Log the exception here. The WebSocket response has already started, so the exception middleware could not
+            // distinguish this failure from a client disconnect.
             settings.Logger.WireFailed(e, context.Connection.Id);
         }
     }

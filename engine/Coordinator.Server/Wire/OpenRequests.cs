@@ -3,21 +3,22 @@ using System.Collections.Concurrent;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// The pending requests of one connection. Each correlation id is pending at most once, and <see cref="WhenEmpty"/>
-/// completes only after the last request is done.
+/// Tracks the pending requests of one client connection. No two pending requests have the same correlation id.
+/// <see cref="WhenEmpty"/> completes only after the last request is done.
 /// </summary>
 internal sealed class OpenRequests
 {
     private readonly ConcurrentDictionary<long, OpenRequest> _open = new();
     private readonly TaskCompletionSource _empty = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // The connection counts as one until it closes, so that the count reaches zero only once.
+    // The count starts at one on behalf of the open connection, so that it reaches zero only after the connection has
+    // closed and all requests are done.
     private int _count = 1;
     private readonly int[] _counts = new int[Enum.GetValues<OpenRequestKind>().Length];
 
     /// <summary>
-    /// Returns the number of pending requests of a kind. Each kind has its own limit, so that waiting acquires cannot
-    /// block the releases that they depend on or their sessions' keep-alives.
+    /// Returns the number of pending requests of a kind. Each kind has its own limit, so that acquire requests that
+    /// wait cannot block the releases and keep-alives that they depend on.
     /// </summary>
     public int CountOf(OpenRequestKind kind) => Volatile.Read(ref _counts[(int)kind]);
 
@@ -55,13 +56,16 @@ internal sealed class OpenRequests
 
     public void Abandon(long correlationId)
     {
-        // Free the id immediately. An abandoned request gets no response, so the client can reuse the id without
-        // waiting.
+        // Free the correlation id immediately. An abandoned request gets no response, so the client can reuse the id
+        // without waiting.
         if (_open.TryGetValue(correlationId, out OpenRequest? request) && Free(request))
             request.Cancel();
     }
 
-    /// <summary>Cancels all requests of a kind. Each still needs a response.</summary>
+    /// <summary>
+    /// Cancels all pending requests of a kind. The requests stay registered, because each one must still be sent a
+    /// response.
+    /// </summary>
     public void Cancel(OpenRequestKind kind)
     {
         foreach (OpenRequest request in _open.Values)
@@ -92,7 +96,10 @@ internal enum OpenRequestKind
 {
     Request,
 
-    /// <summary>An acquire that waits for another holder, whose release may require further requests.</summary>
+    /// <summary>
+    /// An acquire request that can wait for the current holder to release the lock. It has its own limit, because the
+    /// holder may need to send further requests first.
+    /// </summary>
     Wait,
 
     /// <summary>A release, the cancellation of a wait, or a lease renewal.</summary>
@@ -102,8 +109,9 @@ internal enum OpenRequestKind
 }
 
 /// <summary>
-/// A pending request, which is canceled when its response is no longer needed. It is never disposed, because it can be
-/// abandoned while the response is being sent. It owns no timer or handle.
+/// A pending request. Its token is canceled when the response is no longer needed. This object is never disposed,
+/// because the client can abandon the request while the response is being sent. That is safe because it owns no timer
+/// or wait handle.
 /// </summary>
 internal sealed class OpenRequest(long correlationId, OpenRequestKind kind) : CancellationTokenSource
 {

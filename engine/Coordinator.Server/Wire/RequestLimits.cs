@@ -5,8 +5,9 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Creates the responses for requests that exceed a limit or arrive while the silo is stopping. A long-running request
-/// never counts toward the same limit as the requests that could end it.
+/// Enforces the per-connection limits on pending requests, and creates the error responses for requests that exceed a
+/// limit or arrive while the silo is stopping. A long-running request, such as a lock wait, never counts toward the
+/// same limit as the requests that could end it.
 /// </summary>
 internal sealed class RequestLimits(HttpInterfaceOptions options)
 {
@@ -21,7 +22,9 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         _ => OpenRequestKind.Request,
     };
 
-    /// <summary>Returns the error if the limit for this kind has been reached, otherwise null.</summary>
+    /// <summary>
+    /// Returns an error code if the connection has reached its limit for this kind of request, otherwise null.
+    /// </summary>
     /// <param name="open">The number of pending requests of this kind.</param>
     public ErrorCode? CheckLimit(OpenRequestKind kind, int open)
     {
@@ -53,8 +56,8 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// Replaces a read response that exceeds the client's limit with an error, because sending it would close the
-    /// connection. A replica of an earlier version can return such a response.
+    /// Replaces a query response that exceeds the client's size limit with an error, because the client would close the
+    /// connection on receiving it. A replica that runs an earlier version can produce such a response.
     /// </summary>
     /// <returns>The size of the error response.</returns>
     public static int RefuseTooLarge(ServerFrame answer, int bytes)

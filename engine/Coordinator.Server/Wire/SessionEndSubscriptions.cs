@@ -5,8 +5,9 @@ using Coordinator.Grains;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Notifies a connection when a session that it has kept alive ends. Each session is registered once.
-/// <see cref="Dispose"/> is called after the last request has completed, so no session is registered afterward.
+/// Notifies a client connection when one of its sessions ends. A session is registered once, when the connection first
+/// sends a keep-alive for it. <see cref="Dispose"/> is called after the connection's last request has completed, so no
+/// session is registered afterward.
 /// </summary>
 internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int sessionsMax) : IDisposable
 {
@@ -25,7 +26,10 @@ internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gatewa
         return _watches.ContainsKey(session);
     }
 
-    /// <summary>Subscribes to the end of a session that was confirmed to be alive.</summary>
+    /// <summary>
+    /// Subscribes to the notification that the session has ended. Call this method after a keep-alive has confirmed
+    /// that the session is alive.
+    /// </summary>
     public void Subscribe((int Group, long Id) session)
     {
         if (!_watches.TryGetValue(session, out Subscription? watch) || !watch.TryBegin())

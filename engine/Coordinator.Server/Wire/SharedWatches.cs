@@ -6,16 +6,19 @@ using Google.Protobuf;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Lets watchers with an identical query, including identity and position, share it. The query runs once, and each page
-/// is encoded once and added to every watcher's outbox.
+/// Lets watchers share one query to the Raft group if they watch the same data, with the same identity, from the same
+/// position. Each batch of events is read and encoded once, and is then added to every watcher's send queue.
 /// </summary>
 /// <remarks>
-/// A watcher receives exactly what it would receive alone (rules 22 and 28). Watchers never wait for each other. A
-/// watcher whose outbox is full leaves with the page and rejoins after sending it. This type is thread-safe.
+/// A watcher receives exactly the events that it would receive without sharing (safety rules 22 and 28). Watchers never
+/// wait for each other. A watcher whose send queue is full leaves the shared query, sends the batch itself and then
+/// rejoins. This type is thread-safe.
 /// </remarks>
 internal sealed class SharedWatches(CheckedGateway gateway)
 {
-    /// <summary>The minimum number of watchers of one subject for which sharing pays off.</summary>
+    /// <summary>
+    /// The minimum number of watchers of the same data at which sharing a query is worth its overhead.
+    /// </summary>
     public const int WatchersMin = 8;
 
     private readonly Lock _lock = new();
@@ -27,7 +30,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     /// <returns>The watcher, which must be disposed when the watch ends.</returns>
     public Watcher Add(int group, Watch watch, Caller caller, WireOutbox outbox, long correlationId)
     {
-        // Permissions do not depend on the caller's address, so ignore it for sharing.
+        // Clear the caller's address, so that callers with the same identity at different addresses can share a query.
+        // Permissions do not depend on the address.
         watch = new Watch(watch) { Identity = new Identity(caller.Identity) { Address = "" } };
         Watcher watcher = new(this, group, watch, caller, outbox, correlationId);
         lock (_lock)
@@ -86,8 +90,9 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Reads pages for an audience. A fetched page is never dropped, because it might be compacted before a second
-    /// read, and each watcher would read it separately.
+    /// Reads batches of watch events for a set of watchers that share one query. A batch that has been read is always
+    /// handed to the watchers. Otherwise, each watcher would have to read it again separately, and the history might be
+    /// compacted by then.
     /// </summary>
     private async Task ServeAsync(Audience audience, Caller caller)
     {
@@ -102,7 +107,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
                         break;
                     continue;
                 }
-                // For an error or a revision that spans several pages, each watcher sends the pages at its own pace.
+                // If the batch carries an error or only part of a revision, collect the batches and hand them to the
+                // watchers. Each watcher then sends them at its own pace.
                 owed.Add(page);
                 if (!page.Continues)
                     break;
@@ -124,8 +130,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         }
     }
 
-    /// <summary>Delivers a page to all members.</summary>
-    /// <returns>False if the audience has no members left.</returns>
+    /// <summary>Delivers a batch of watch events to all watchers that share the query.</summary>
+    /// <returns>False if no watchers are left.</returns>
     private bool Tell(Audience audience, WatchPage page)
     {
         ByteString encoded = page.ToByteString();
@@ -146,7 +152,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
                 return false;
             if (_waiting.TryAdd(audience.Question, audience))
                 return true;
-            // Another audience has reached the same position, so merge this audience into it.
+            // Another set of watchers is already waiting at the same position, so move these watchers to that set.
             foreach (Watcher watcher in audience.Members)
                 _waiting[audience.Question].Add(watcher);
             audience.Members.Clear();
@@ -164,8 +170,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     internal sealed record Question(int Group, Watch Watch);
 
     /// <summary>
-    /// The watchers that share one query. An audience is registered while it has members and is canceled when the last
-    /// member leaves. It owns no timer or handle and needs no disposal.
+    /// A set of watchers that share one query. It is registered while it has members, and its token is canceled when
+    /// the last member leaves. It owns no timer or wait handle and needs no disposal.
     /// </summary>
     internal sealed class Audience(Question question) : CancellationTokenSource
     {
@@ -187,13 +193,16 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         }
     }
 
-    /// <summary>One watch of one connection.</summary>
+    /// <summary>One client's watch, which can join a shared query.</summary>
     internal sealed class Watcher(SharedWatches shared, int group, Watch watch, Caller caller, WireOutbox outbox, long correlationId) : IDisposable
     {
-        /// <summary>The watched subject and the watcher's identity, without the position.</summary>
+        /// <summary>
+        /// The data that is watched and the caller's identity, without the position in the event history. Watchers with
+        /// an equal value can share a query.
+        /// </summary>
         public Question Subject { get; } = new(group, SubjectOf(watch));
 
-        /// <summary>The query for the changes after the last delivered page.</summary>
+        /// <summary>The watch request for the changes after the last delivered batch of events.</summary>
         public Watch Next { get; private set; } = watch;
 
         public Caller Caller => caller;
@@ -204,12 +213,18 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
         public bool IsOneOfMany => shared.CountOf(Subject) >= WatchersMin;
 
-        /// <summary>Advances past a page that the watcher sent individually.</summary>
+        /// <summary>
+        /// Advances the watcher's position past a batch of events that it sent to its client itself, outside the shared
+        /// query.
+        /// </summary>
         public void Advance(WatchPage page) => Next = After(Next, page);
 
-        /// <summary>Receives shared pages for as long as each fits into the outbox immediately.</summary>
+        /// <summary>
+        /// Joins the shared query and stays in it for as long as each batch of events fits into the connection's send
+        /// queue immediately.
+        /// </summary>
         /// <returns>
-        /// The next pages, which the watcher must send individually. Empty if the pages ended without an error.
+        /// The next batches, which the caller must send itself. Empty if the watch ended without an error.
         /// </returns>
         public Task<Queue<WatchPage>> FollowAsync(CancellationToken abandoned) => shared.FollowAsync(this, abandoned);
 

@@ -14,12 +14,13 @@ internal sealed record WireSettings(
 }
 
 /// <summary>
-/// One client connection, from its hello until it closes. No request, watch or buffer remains after
+/// One client's WebSocket connection, from its first message until it closes. No request, watch or buffer remains after
 /// <see cref="RunAsync"/> completes.
 /// </summary>
 internal sealed class WireConnection : IDisposable
 {
-    // Time for in-flight responses when the silo stops, and for the client to read why it was rejected.
+    // AnswerGrace is the time for pending responses to be sent when the silo stops. CloseGrace is the time for the
+    // client to read why the connection was closed.
     private static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 
@@ -52,7 +53,8 @@ internal sealed class WireConnection : IDisposable
         Task sending = _outbox.RunAsync();
         Task<FramingError?> reading = ReadAllAsync();
         using CancellationTokenSource ended = new();
-        // If the credential becomes invalid, the client reconnects with its current credential.
+        // Close the connection if the caller's credential expires or is revoked. The client then reconnects with its
+        // current credential.
         Task outdated = _caller.WhenOutdatedAsync(_settings.Time, ended.Token);
         try
         {
@@ -70,8 +72,8 @@ internal sealed class WireConnection : IDisposable
             await outdated;
             await sending;
             await reading;
-            // Abandon the pending requests. Commands stay in effect, but acquires that the client cannot retry are
-            // canceled (rule 16).
+            // Abandon the pending requests. Commands that were submitted stay in effect, but an acquire request that
+            // the client cannot retry is canceled (safety rule 16).
             _requests.AbandonAll();
             await _requests.WhenAllAnswered();
         }
@@ -150,8 +152,8 @@ internal sealed class WireConnection : IDisposable
     }
 
     /// <summary>
-    /// Sends the queued frames and a close frame, and gives the client time to read them. A TCP reset would discard
-    /// them.
+    /// Sends the queued frames and a close frame, and gives the client time to read them. Aborting immediately would
+    /// cause a TCP reset, which could discard the frames.
     /// </summary>
     private async Task CloseAsync(Task sending, Task<FramingError?> reading)
     {
@@ -171,7 +173,7 @@ internal sealed class WireConnection : IDisposable
         }
         catch (Exception e) when (IsLost(e))
         {
-            // The caller aborts the connection.
+            // The connection is already lost. RunAsync aborts the socket afterward.
         }
     }
 

@@ -8,17 +8,19 @@ using Google.Protobuf;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// The send queue of one connection. Any thread can add a frame, and a single loop packs the frames into messages.
+/// The send queue of one client connection. Any thread can add a frame, and a single loop packs the frames into
+/// WebSocket messages.
 /// </summary>
 /// <remarks>
-/// Large read responses and watch pages are added only when there is room and have the lowest priority, so they do not
-/// delay keep-alives, releases and grants. The queued bytes never exceed the configured limit. A client that does not
-/// read loses its connection without affecting other clients.
+/// Large query responses and batches of watch events are added only when there is room, and they have the lowest
+/// priority. They therefore do not delay the responses to keep-alives, releases and acquire requests. The queued bytes
+/// never exceed the configured limit. A client that does not read loses its connection without affecting other clients.
 /// </remarks>
 internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options) : IDisposable
 {
     /// <summary>
-    /// Larger responses wait for room. Smaller responses need little memory even at the connection's request limit.
+    /// The maximum size of a response that is queued without waiting for room. Such responses use little memory even if
+    /// the connection has the maximum number of pending requests.
     /// </summary>
     public const int SmallBytesMax = 4096;
 
@@ -52,8 +54,11 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         socket.Abort();
     }
 
-    /// <summary>Queues a shared page. This method invokes no callbacks, so the caller can hold a lock.</summary>
-    /// <returns>False if there is no room.</returns>
+    /// <summary>
+    /// Queues an encoded batch of watch events that several watchers share. This method invokes no callbacks, so the
+    /// caller can hold a lock.
+    /// </summary>
+    /// <returns>False if the queue has no room.</returns>
     public bool TrySendPage(long correlationId, ByteString page)
     {
         EncodedPageFrame frame = new() { CorrelationId = correlationId, WatchPage = page };
@@ -65,8 +70,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// Waits for room and calls <paramref name="send"/>, which queues one large frame. Callers take turns, so that a
-    /// thousand watches or reads cannot fill the outbox at once.
+    /// Waits until the queue has room and then calls <paramref name="send"/>, which queues one large frame. Callers are
+    /// served one at a time, so that a thousand watches or queries cannot all fill the queue at once.
     /// </summary>
     public async Task WhenRoomAsync(Action send, CancellationToken abandoned)
     {
@@ -91,7 +96,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         {
             TaskCompletionSource room = new(TaskCreationOptions.RunContinuationsAsynchronously);
             room = Interlocked.CompareExchange(ref _room, room, null) ?? room;
-            // Check again, because a send that completed in between did not signal this waiter.
+            // Check again before waiting, because a send that completed just before this waiter was registered did not
+            // signal it.
             if (HasNoRoom)
                 await room.Task.WaitAsync(abandoned);
         }
@@ -143,7 +149,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         }
     }
 
-    // Small pages also use the bulk queue, so that the pages of a watch stay in order.
+    // Batches of watch events use the low-priority queue even if they are small, so that the batches of one watch stay
+    // in order.
     private void Add(IMessage frame, int bytes)
     {
         if (bytes > SmallBytesMax || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })

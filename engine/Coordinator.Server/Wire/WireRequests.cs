@@ -7,10 +7,10 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Wire;
 
-/// <summary>Serves the requests of one connection concurrently.</summary>
+/// <summary>Serves the requests of one client connection concurrently.</summary>
 /// <remarks>
-/// Each request gets one response unless it is abandoned, and a watch gets its pages. A request beyond the limit on
-/// pending requests gets an error response and is never proposed.
+/// Each request gets one response unless the client abandons it. A watch gets a series of event batches instead. A
+/// request beyond the limit on pending requests gets an error response and is never executed.
 /// </remarks>
 internal sealed class WireRequests(
     CheckedGateway gateway, SharedWatches shared, WireOutbox outbox, SessionEndSubscriptions watches, HttpInterfaceOptions options,
@@ -19,12 +19,13 @@ internal sealed class WireRequests(
     private readonly OpenRequests _open = new();
     private readonly RequestLimits _limits = new(options);
 
-    // Use separate budgets, so that reads do not wait behind transactions that are blocked without a quorum.
+    // Queries and transactions have separate memory budgets for their responses, so that queries do not wait behind
+    // transactions that are blocked because there is no quorum.
     private readonly AnswerRoom _readRoom = new(options.OutgoingBytesMax);
     private readonly AnswerRoom _transactionRoom = new(options.OutgoingBytesMax);
     private volatile bool _stopping;
 
-    /// <summary>Rejects all further requests with Stopping.</summary>
+    /// <summary>Rejects all further requests with the <c>Stopping</c> error.</summary>
     public void Stop() => _stopping = true;
 
     /// <summary>
@@ -34,7 +35,7 @@ internal sealed class WireRequests(
 
     public void AbandonAll() => _open.AbandonAll();
 
-    /// <summary>Ends all watches with Stopping. Call this after <see cref="Stop"/>.</summary>
+    /// <summary>Ends all watches with the <c>Stopping</c> error. Call this method after <see cref="Stop"/>.</summary>
     public void EndWatches() => _open.Cancel(OpenRequestKind.Watch);
 
     /// <summary>Handles one frame.</summary>
@@ -85,13 +86,14 @@ internal sealed class WireRequests(
         using AnswerRoom.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
         try
         {
-            // A transaction's read results cannot be requested again, so reserve space for them before executing it.
+            // Reserve memory for the response before executing a transaction that reads keys. Unlike a query, the
+            // transaction cannot be repeated later to get its results again.
             if (frame.Command?.Transaction is { } transaction && Reads(transaction))
                 await room.HaveAsync(Limits.TransactionAnswerBytesMax, request.Token);
             ServerFrame? answer = await AskAsync(frame, isFirst: true, request.Token);
             int bytes = answer.CalculateSize();
-            // If there is no room for a read's response, discard it and repeat the read later instead of holding the
-            // memory.
+            // If the memory budget has no room for a query's response, discard the response and repeat the query when
+            // there is room.
             while (frame.Query is not null && bytes > WireOutbox.SmallBytesMax && !room.TryHave(bytes))
             {
                 answer = null;
@@ -118,7 +120,10 @@ internal sealed class WireRequests(
         transaction.Then.Concat(transaction.Else).Any(operation => operation.Get is not null);
 
     /// <summary>Executes a request.</summary>
-    /// <param name="isFirst">False for an internal repeat, which is not charged to the caller's quota.</param>
+    /// <param name="isFirst">
+    /// False if the server is repeating a query whose response it discarded. A repeat is not charged to the caller's
+    /// quota.
+    /// </param>
     private async Task<ServerFrame> AskAsync(ClientFrame frame, bool isFirst, CancellationToken abandoned)
     {
         ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
@@ -134,34 +139,38 @@ internal sealed class WireRequests(
     }
 
     /// <summary>
-    /// Runs a watch. A page is requested only when there is room to send it, so that a slow client uses no memory for
-    /// pending pages.
+    /// Runs a watch. The next batch of events is requested only when the send queue has room for it, so that unsent
+    /// batches do not accumulate for a slow client.
     /// </summary>
     private async Task WatchAsync(OpenRequest request, int group, Watch watch)
     {
         WatchPage? last;
-        // Yield so that the connection continues to read, because many pages may be ready synchronously.
+        // Yield so that the connection's read loop continues, because many batches of watch events may be available
+        // synchronously.
         await Task.Yield();
         try
         {
             await outbox.WhenRoomAsync(request.Token);
-            // Keep this enumerator open even while pages come from a shared watch, because it holds the caller's quota
-            // slot.
+            // Keep this enumerator open even after the watch switches to a shared query, because the watch counts
+            // against the caller's quota only while the enumerator is open.
             await using IAsyncEnumerator<WatchPage> pages = gateway.WatchAsync(group, watch, caller, request.Token).GetAsyncEnumerator(request.Token);
             last = await SendPagesAsync(request, group, watch, pages);
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
-            // The watch was abandoned (nothing is sent), the silo is stopping, or the connection has closed (nothing is
-            // read).
+            // Report Stopping, because the client receives this error only if the silo is stopping. The other causes of
+            // cancellation are an abandoned watch and a closed connection, and then nothing reaches the client.
             last = new WatchPage { Error = ErrorCode.Stopping, Message = RequestLimits.Stopping };
         }
         last ??= new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
         Send(request, new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = last });
     }
 
-    /// <summary>Sends the watch's pages.</summary>
-    /// <returns>The unsent error page that ends the watch, or null if the pages ended without an error.</returns>
+    /// <summary>Sends the watch's batches of events to the client.</summary>
+    /// <returns>
+    /// The final batch with the error that ends the watch, which the caller must send. Null if the watch ended without
+    /// an error.
+    /// </returns>
     private async Task<WatchPage?> SendPagesAsync(OpenRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
     {
         SharedWatches.Watcher? watcher = null;
@@ -173,13 +182,14 @@ internal sealed class WireRequests(
                 if (page.Error != ErrorCode.Ok)
                     return page;
                 await SendPageAsync(request, page);
-                // Other watches are specific to one session or are rare, so they are not shared.
+                // Only configuration and election watches are shared. Other watches are rare or specific to one
+                // session.
                 if (watch is { Config: null, Election: null })
                     continue;
                 watcher ??= shared.Add(group, watch, caller, outbox, request.CorrelationId);
                 watcher.Advance(page);
-                // Switch to sharing only after a small page, because the enumerator keeps its last page in memory until
-                // the watch ends.
+                // Switch to a shared query only after a small batch of events, because the enumerator keeps its last
+                // batch in memory until the watch ends.
                 if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.SmallBytesMax)
                     return await SendSharedPagesAsync(request, watcher);
             }
@@ -207,7 +217,9 @@ internal sealed class WireRequests(
         return null;
     }
 
-    /// <summary>Queues a page and completes when there is room for the next.</summary>
+    /// <summary>
+    /// Queues a batch of watch events, and completes when the send queue has room for the next batch.
+    /// </summary>
     private async Task SendPageAsync(OpenRequest request, WatchPage page)
     {
         await outbox.WhenRoomAsync(() => outbox.Send(new ServerFrame { CorrelationId = request.CorrelationId, WatchPage = page }), request.Token);
@@ -218,8 +230,8 @@ internal sealed class WireRequests(
 
     private void Send(OpenRequest request, ServerFrame answer, int bytes)
     {
-        // The order matters. The client can reuse the id as soon as it reads the response, and the request must not
-        // count as done before the response is queued.
+        // The order matters. Free the correlation id first, because the client can reuse it as soon as it reads the
+        // response. Mark the request as done last, after its response is queued.
         if (_open.Free(request))
             outbox.Send(answer, bytes);
         _open.Done();
@@ -228,7 +240,8 @@ internal sealed class WireRequests(
     private async Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken abandoned)
     {
         CommandAnswer answer = await gateway.ExecuteAsync(group, command, caller, abandoned);
-        // Remove the subscription here. The session's group may have no local replica to report the end.
+        // When the client closes a session, remove the session's end notification here. This silo may have no replica
+        // of the session's group, in which case the notification would never fire.
         if (command.OperationCase == Command.OperationOneofCase.EndSession && answer.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
             watches.Remove((group, command.SessionId));
         return answer;

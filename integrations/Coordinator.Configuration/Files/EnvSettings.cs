@@ -5,8 +5,9 @@ using System.Text.Json.Nodes;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// The settings of a .env file, in which each list item is a separate variable. Lists must be recognized as such,
-/// because otherwise a list that became shorter would keep its former last items.
+/// The settings of a .env file, in which each list item is a separate variable, such as Sizes__0 and Sizes__1. The
+/// items must be recognized as one list, because otherwise importing a shorter list would leave the old trailing items
+/// in place.
 /// </summary>
 internal sealed class EnvSettings(IList<Setting> settings) : ReadOnlyCollection<Setting>(settings)
 {
@@ -18,7 +19,7 @@ internal sealed class EnvSettings(IList<Setting> settings) : ReadOnlyCollection<
         ILookup<string, Setting> items = this.Where(setting => ListOf(setting) is not null)
             .ToLookup(setting => ListOf(setting)!, StringComparer.OrdinalIgnoreCase);
         HashSet<string> lists = new(items.Where(IsWhole).Select(list => list.Key), StringComparer.OrdinalIgnoreCase);
-        // Do not join "Sizes__0=S" if "Sizes=many" also exists, because the name would then have two values.
+        // Do not turn "Sizes__0=S" into a list if "Sizes=many" also exists, because "Sizes" would then have two values.
         lists.ExceptWith(this.Select(setting => SettingPath.Of(setting.Path)));
         HashSet<string> made = new(StringComparer.OrdinalIgnoreCase);
         List<Setting> all = [];

@@ -18,14 +18,14 @@ internal static class EnvText
     private static readonly string[] Assigners = ["export ", "declare -x ", Cmd, PowerShell];
 
     /// <summary>
-    /// The characters, other than letters and digits, that are allowed in names. No shell interprets them there, and
-    /// .NET and Docker accept them.
+    /// The characters, other than letters and digits, that are allowed in variable names. They have no special meaning
+    /// in a shell, and .NET and Docker accept them.
     /// </summary>
     private const string InNames = ":_-./,@%+";
 
     /// <summary>
-    /// The prefixes of Windows assignments, in which a backslash is literal. PowerShell escapes with a backtick, and
-    /// cmd has no escapes.
+    /// The prefixes of variable assignments in PowerShell and cmd scripts. In these assignments a backslash is literal,
+    /// because PowerShell escapes with a backtick and cmd has no escapes.
     /// </summary>
     private const string PowerShell = "$env:", Cmd = "set ";
 
@@ -35,7 +35,10 @@ internal static class EnvText
     private const string Escapes = "nrt\\\"$`";
     private const string Escaped = "\n\r\t\\\"$`";
 
-    /// <summary>The first characters that identify other file formats, with each format's description.</summary>
+    /// <summary>
+    /// The characters that indicate another file format when they start a line, each with a description of that format
+    /// for the error message.
+    /// </summary>
     private static readonly (char Start, string Format)[] Others =
     [
         ('[', "a section of an INI or TOML file"), ('<', "XML"), ('-', "a YAML list"), ('{', "JSON"), ('"', "a JSON fragment"),
@@ -56,7 +59,7 @@ internal static class EnvText
                 at = end + 1;
                 continue;
             }
-            // The cmd syntax set "NAME=VALUE".
+            // Handle the cmd syntax set "NAME=VALUE", in which the quotes surround the whole assignment.
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
                 string[] pair = line[5..^1].ToString().Split('=', 2);
@@ -143,7 +146,8 @@ internal static class EnvText
         int end = EndOfLine(text, at);
         next = end + 1;
         string line = text[at..end];
-        // "a#b" is a value, but "a #b" ends with a comment.
+        // A # starts a comment only at the start of the value or after white space. "a#b" is a value, but "a #b" is the
+        // value "a" and a comment.
         int comment = line.StartsWith('#') ? 0 : line.IndexOfAny([' ', '\t']) is var blank and >= 0 ? CommentIn(line, blank) : -1;
         string value = (comment < 0 ? line : line[..comment]).Trim();
         if (assigner == PowerShell)

@@ -14,8 +14,8 @@ namespace Coordinator.Configuration;
 /// </summary>
 internal sealed class ImportPlan
 {
-    // A transaction is limited to 1.5 MiB. Limiting its values to 1 MiB, the maximum value size, leaves room for the
-    // keys.
+    // The maximum total size of the values in one transaction. A transaction is limited to 1.5 MiB, so limiting the
+    // values to 1 MiB leaves room for the keys.
     private const int BatchBytesMax = Limits.ValueBytesMax;
 
     private readonly string _prefix;
@@ -25,12 +25,13 @@ internal sealed class ImportPlan
     private readonly Dictionary<string, ConfigEntry> _present;
     private readonly List<ConfigEntry> _unchanged = [];
 
-    // All keys that map to each setting. The last key takes effect.
+    // The stored keys for each setting path. Several keys can map to one setting, such as "Currency" and "currency",
+    // and the last key in the list takes effect.
     private readonly Dictionary<string, List<ConfigEntry>> _keys = new(StringComparer.OrdinalIgnoreCase);
     private readonly HashSet<string> _imported = new(StringComparer.OrdinalIgnoreCase);
 
-    // Paths whose child keys are deleted because the file replaces the whole value, and paths whose child keys are kept
-    // because they already match.
+    // _replaced lists the paths whose child keys are deleted, because the file replaces the whole value. _kept lists
+    // the paths whose child keys are kept, because they already match the file.
     private readonly List<string> _replaced = [];
     private readonly List<string> _kept = [];
     private readonly Lazy<MergedSettings> _inEffect;
@@ -59,7 +60,8 @@ internal sealed class ImportPlan
     public bool IsEmpty => _written.Count == 0 && _deleted.Count == 0;
 
     /// <summary>
-    /// Conditions on the keys that already match the file. The import is complete only if those keys are unchanged.
+    /// Transaction conditions that verify that the keys which already match the file have not changed since they were
+    /// read.
     /// </summary>
     public IReadOnlyList<Check> Checks =>
         [.. _unchanged.DistinctBy(entry => entry.Key).Select(entry => Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision))];
@@ -90,11 +92,12 @@ internal sealed class ImportPlan
         Transactions = Batches().Count,
     };
 
-    /// <summary>Splits the changes into the steps of each transaction.</summary>
+    /// <summary>Splits the changes into batches that each fit in one transaction.</summary>
     /// <exception cref="ArgumentException">A setting cannot be stored.</exception>
     public IReadOnlyList<Step[]> Batches()
     {
-        // With several transactions, each is first tested in a dry run, which needs one operation for its condition.
+        // If several transactions are needed, each is first tested in a dry run. Reserve one operation per transaction
+        // for the dry run's condition.
         int stepsMax = _deleted.Count + _written.Count > Limits.TransactionOperationsMax ? Limits.TransactionOperationsMax - 1 : Limits.TransactionOperationsMax;
         List<Step[]> batches = [];
         List<Step> batch = [];
@@ -189,14 +192,16 @@ internal sealed class ImportPlan
         {
             if (_imported.Contains(path) || _kept.Exists(kept => SettingPath.IsBelow(path, kept)))
                 continue;
-            // A child key would otherwise keep overriding a value that the file replaces as a whole.
+            // Delete the child keys of a value that the file replaces as a whole, because they would otherwise keep
+            // overriding parts of the new value.
             if (_deletesOthers || _replaced.Exists(parent => IsAtOrBelow(path, parent)))
                 _deleted.UnionWith(same.Select(entry => entry.Key));
         }
     }
 
     /// <summary>
-    /// Deletes a feature flag's plain switch, which would override the conditions that the file defines for the flag.
+    /// Deletes the stored on/off value of a feature flag, because it would override the conditions that the imported
+    /// file defines for the flag.
     /// </summary>
     private void DeleteSwitch(string flag)
     {
@@ -217,8 +222,8 @@ internal sealed class ImportPlan
         }
     }
 
-    /// <summary>Removes a flag's switch from a JSON document.</summary>
-    /// <returns>Whether the document contained one.</returns>
+    /// <summary>Removes a feature flag's on/off value from a JSON document.</summary>
+    /// <returns>Whether the document contained such a value.</returns>
     private static bool DeleteSwitch(JsonObject document, ReadOnlySpan<string> path)
     {
         string first = path[0];

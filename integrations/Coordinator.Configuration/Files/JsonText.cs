@@ -44,7 +44,8 @@ internal static class JsonText
     }
 
     /// <summary>
-    /// Splits an object into the settings that it would produce in a file. Other values are returned unchanged.
+    /// Splits a setting whose value is a JSON object into one setting per member, as when a file is parsed. Other
+    /// settings are returned unchanged.
     /// </summary>
     public static IReadOnlyList<Setting> Spread(Setting setting)
     {
@@ -66,7 +67,8 @@ internal static class JsonText
     /// </summary>
     public static IReadOnlyList<Setting> Unique(IReadOnlyList<Setting> settings)
     {
-        // .NET's own reader detects duplicates inside a list or an unsplit object.
+        // Flatten each JSON value with .NET's configuration parser, which throws for duplicate names inside a list or
+        // an object that was not split.
         foreach (Setting setting in settings.Where(setting => setting.IsJson && StoredSetting.MayBeJson(setting.Value)))
             JsonFlattener.Flatten(setting.Path, setting.Value, out _);
         HashSet<string> paths = new(StringComparer.OrdinalIgnoreCase);
@@ -120,7 +122,8 @@ internal static class JsonText
             settings.Add(new Setting(path, JsonSerializer.Serialize(value, Plain), IsJson: true));
             return;
         }
-        // Members whose names would be misinterpreted in a key stay together as one setting.
+        // A member whose name cannot be used as a key segment is not split off. Such members stay together in one JSON
+        // setting.
         OrderedDictionary<string, JsonElement> kept = [];
         foreach (JsonProperty member in value.EnumerateObject())
         {
@@ -135,6 +138,6 @@ internal static class JsonText
             settings.Add(new Setting(path, JsonSerializer.Serialize(kept, Plain), IsJson: true));
     }
 
-    // In these files, a member name such as "Logging:LogLevel" is a path.
+    // In appsettings.json, a member name can be a path, such as "Logging:LogLevel", so each segment is checked.
     private static bool IsSpreadable(string name) => SettingPath.Split(name).All(SettingPath.IsPart);
 }

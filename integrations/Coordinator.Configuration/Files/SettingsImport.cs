@@ -4,12 +4,12 @@ using Coordinator.Contracts;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// Imports settings while other clients may be writing. On success, there was a revision at which all settings had the
-/// imported values.
+/// Imports settings while other clients may be writing. The import succeeds only if it can verify that all settings had
+/// the imported values at one revision.
 /// </summary>
 /// <remarks>
-/// Without that check, two concurrent imports could leave a mix of both, because each writes only the differences from
-/// what it has read.
+/// Without that check, two concurrent imports could leave a mix of both, because each import writes only the
+/// differences from the state that it has read.
 /// </remarks>
 internal sealed class SettingsImport(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
 {
@@ -37,10 +37,10 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
         throw new ConditionFailedException($"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
-    /// <summary>Executes the batches.</summary>
+    /// <summary>Executes each batch of changes as a transaction.</summary>
     /// <returns>
-    /// The revision of the last batch, or null if another client changed one of the file's settings and nothing was
-    /// written.
+    /// The revision of the last transaction, or null if nothing was written because another client changed one of the
+    /// imported settings.
     /// </returns>
     private async Task<long?> ExecuteAsync(IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, CancellationToken cancellationToken)
     {
@@ -70,7 +70,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     }
 
     /// <summary>
-    /// Tests whether the cluster would reject the steps, using a transaction whose condition is never true.
+    /// Tests whether the cluster would reject the steps, without applying them. It sends them in a transaction whose
+    /// condition is never true.
     /// </summary>
     private async Task<CoordinatorException?> RefusalOfAsync(Step[] steps, CancellationToken cancellationToken)
     {
@@ -107,7 +108,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
                 .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
             return ImportPlan.Make(prefix, settings, then.Entries, options.DeletesOthers).IsEmpty;
         }
-        // That revision has been compacted, so compare with the current state in another attempt.
+        // The revision of the import has been compacted, so the result cannot be verified. Return false, so that the
+        // next attempt compares with the current state.
         catch (RevisionCompactedException)
         {
             return false;

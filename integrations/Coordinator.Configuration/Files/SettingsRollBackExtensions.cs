@@ -10,10 +10,10 @@ public static class SettingsRollBackExtensions
     /// Rolls back the settings under a prefix, so that applications see the same settings as at an earlier revision.
     /// </summary>
     /// <remarks>
-    /// This method extends <see cref="CoordinatorConfiguration.RollBackAsync"/>. If two keys map to one setting, such
-    /// as "app/Currency" and "app/currency", the key that was written last takes effect. The same applies to a feature
-    /// flag's switch and its conditions. A rollback writes both at once, so this method then rewrites the key that was
-    /// in effect.
+    /// This method calls <see cref="CoordinatorConfiguration.RollBackAsync"/> and then restores which keys take
+    /// precedence. If two keys map to one setting, such as "app/Currency" and "app/currency", the key that was written
+    /// last takes effect. The same applies to a feature flag's on/off value and its conditions. A rollback writes both
+    /// keys in the same revision, so this method afterward rewrites the key that was in effect at the earlier revision.
     /// </remarks>
     /// <param name="configuration">The client's configuration API.</param>
     /// <param name="prefix">
@@ -28,16 +28,20 @@ public static class SettingsRollBackExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         prefix = SettingPath.ToPrefix(prefix);
-        // Read the old state first, because the next change may compact that revision.
+        // Read the state at the target revision before rolling back, because the rollback's own write may cause that
+        // revision to be compacted.
         ConfigSnapshot then = await configuration
             .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
         long made = await configuration.RollBackAsync(prefix, revision, cancellationToken).ConfigureAwait(false);
-        // Rewrite overriding keys first, so that no disabled feature is briefly enabled.
+        // Restore the precedence of keys in two steps. Rewrite on/off values before conditions, so that a disabled
+        // feature is never briefly enabled.
         made = await WriteAgainAsync(configuration, prefix, now => CountedThen(then.Entries, now, prefix), made, cancellationToken).ConfigureAwait(false);
         return await WriteAgainAsync(configuration, prefix, now => HiddenSince(then.Entries, now, prefix), made, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Rewrites keys so that they take precedence.</summary>
+    /// <summary>
+    /// Writes keys again with their current values, so that they take precedence over other keys for the same setting.
+    /// </summary>
     /// <param name="choose">Selects the keys to rewrite from the current entries.</param>
     /// <returns>The resulting revision.</returns>
     private static async Task<long> WriteAgainAsync(
@@ -61,8 +65,8 @@ public static class SettingsRollBackExtensions
     }
 
     /// <summary>
-    /// Returns the keys that were in effect then but are not now, among several keys for one setting or a feature
-    /// flag's switch and conditions.
+    /// Returns the keys that took precedence at the earlier revision but do not now. Precedence matters when several
+    /// keys map to one setting, and between a feature flag's on/off value and its conditions.
     /// </summary>
     private static IEnumerable<string> CountedThen(IReadOnlyList<ConfigEntry> then, IReadOnlyList<ConfigEntry> now, string prefix)
     {
@@ -71,7 +75,10 @@ public static class SettingsRollBackExtensions
             .Concat(Hidden(then, prefix).Except(Hidden(now, prefix)).Select(key => counted[FeatureFlag.FlagOf(SettingPath.Of(key, prefix))!]));
     }
 
-    /// <summary>Returns the conditions that a switch overrides now but did not override then.</summary>
+    /// <summary>
+    /// Returns the keys of feature flag conditions that are overridden by the flag's on/off value now but were not
+    /// overridden at the earlier revision.
+    /// </summary>
     private static IEnumerable<string> HiddenSince(IReadOnlyList<ConfigEntry> then, IReadOnlyList<ConfigEntry> now, string prefix) =>
         Hidden(now, prefix).Except(Hidden(then, prefix));
 

@@ -141,7 +141,7 @@ public static class SettingsTransferExtensions
         }
     }
 
-    // Store text as a JSON string if it would otherwise be read as something else.
+    // Store text as a JSON string if it would otherwise be misread, for example as a JSON object.
     private static Setting ToStored(Setting setting) => setting.IsJson || StoredSetting.IsPlain(setting.Value)
         ? setting
         : setting with { Value = JsonText.Quote(setting.Value), IsJson = true };

@@ -23,7 +23,10 @@ internal sealed class SettingsTree(bool listsByNumbers = false)
 
     public JsonObject ToJson() => _root.ToObject();
 
-    /// <summary>Like <see cref="ToJson"/>, but returns a list if the root is one.</summary>
+    /// <summary>
+    /// Returns the combined settings as a JSON array if the top-level names form a list, and otherwise as a JSON
+    /// object.
+    /// </summary>
     public JsonNode? ToNode() => _root.ToItem();
 
     private sealed class Place(bool listsByNumbers)
@@ -35,7 +38,8 @@ internal sealed class SettingsTree(bool listsByNumbers = false)
         private bool _isList = listsByNumbers;
 
         /// <summary>
-        /// Whether this node has a value of its own. If it has children, null, {} and [] do not count.
+        /// Whether this node has a value of its own. For a node with children, the values null, {} and [] do not count
+        /// as its own value.
         /// </summary>
         private bool HasOwnValue => _hasValue && (_parts.Count == 0 || _value is not (null or JsonObject or JsonArray));
 

@@ -42,8 +42,7 @@ internal static class ToolExport
         string name = NameOf(pair) ?? "";
         if (isNameEncoded)
             name = Decode(name, name);
-        // Trim names that were typed into a portal, as in a .env file. A variable name never begins or ends with a
-        // space.
+        // Trim plain-text names, because a name that was typed into a web portal may have accidental spaces around it.
         else if (!isValueEncoded)
             name = name.Trim();
         string value = pair.TryGetProperty("value", out JsonElement found) ? found.GetString() ?? "" : "";

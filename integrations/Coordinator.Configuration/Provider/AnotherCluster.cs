@@ -3,16 +3,19 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Decides whether an application can take its settings from the cluster that currently responds. A different cluster
-/// may be at the same address, such as an empty one started with a mistyped data folder, and using it would drop
-/// settings.
+/// Detects that an application has connected to a different cluster that lacks its settings. This can happen if an
+/// empty cluster is started at the same address, for example with a mistyped data folder. Loading from that cluster
+/// would remove the application's settings.
 /// </summary>
 internal static class AnotherCluster
 {
-    /// <summary>Counts the known settings that a different cluster lacks.</summary>
-    /// <param name="clusterId">The cluster that the known settings came from, or empty if it is unknown.</param>
+    /// <summary>Counts the application's current settings that are missing from a different cluster.</summary>
+    /// <param name="clusterId">
+    /// The id of the cluster that the current settings came from, or empty if it is unknown.
+    /// </param>
     /// <returns>
-    /// The count, which is 0 if the cluster is the same, was restored from it or has all the settings.
+    /// The number of missing settings. It is 0 if the cluster is the same one, was restored from a backup of it, or has
+    /// all the settings.
     /// </returns>
     public static int Lacks(string clusterId, IEnumerable<ConfigEntry> known, ConfigSnapshot found)
     {
@@ -24,7 +27,8 @@ internal static class AnotherCluster
         {
             if (!there.TryGetValue(entry.Key, out ConfigEntry? same))
                 missing++;
-            // Two clusters never issue the same revision, so this key came from a backup of the known cluster.
+            // Two unrelated clusters never issue the same revision number. A matching revision therefore means that
+            // this cluster was restored from a backup of the previous one.
             else if (same.ModifyRevision == entry.ModifyRevision || (entry.CreateRevision > 0 && same.CreateRevision == entry.CreateRevision))
                 return 0;
         }

@@ -3,8 +3,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Forwards to the application's logging, which is created only after its configuration. Until then, warnings go
-/// directly to standard error, so that the cause of a slow start is visible. This type is thread-safe.
+/// A logger factory that forwards to the application's logging once that exists. The application's logging is created
+/// only after its configuration is loaded. Until then, warnings are written to standard error, so that the cause of a
+/// slow start is visible. This type is thread-safe.
 /// </summary>
 internal sealed class ApplicationLog(ILoggerFactory? loggers) : ILoggerFactory
 {
@@ -61,7 +62,8 @@ internal sealed class ApplicationLog(ILoggerFactory? loggers) : ILoggerFactory
                     return;
                 }
             }
-            // The host is disposed or its logging has failed. Settings must still be updated.
+            // Ignore the failure. The application's host may be disposed or its logging may have failed, and that must
+            // not stop settings from being updated.
             catch (Exception)
             {
             }

@@ -3,8 +3,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Notifies the application that its settings have changed. Handlers run sequentially and delay only each other.
-/// Changes that arrive while they run cause one further notification. This type is thread-safe.
+/// Notifies the application that its settings have changed. The change handlers run one at a time, and a slow handler
+/// does not block the loading of settings. All changes that arrive while the handlers run cause a single further
+/// notification. This type is thread-safe.
 /// </summary>
 internal sealed class ChangeNotifier(Action tell, ILogger log)
 {

@@ -10,8 +10,8 @@ using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Provides the settings under a prefix. The application always sees one complete revision, and it keeps its settings
-/// if the service becomes unavailable.
+/// A configuration provider for the Coordinator settings under a key prefix. The application always sees one complete
+/// revision, and it keeps its settings if the cluster becomes unavailable.
 /// </summary>
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
 {
@@ -35,10 +35,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly ReleaseFollower _releases;
     private readonly CancellationTokenSource _stopping = new();
 
-    // Held while changing the table or merging it into settings.
+    // This lock is held while _table is changed or merged into the published settings.
     private readonly SemaphoreSlim _turn = new(1);
 
-    // Overrides the settings for code that is evaluating a preview.
+    // Replaces the settings for the current asynchronous flow only, while that flow validates a proposed rollout.
     private readonly AsyncLocal<SettingsView?> _view = new();
     private volatile int _views;
     private long _revision;
@@ -48,7 +48,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private Task? _following;
 
     /// <summary>Creates the provider.</summary>
-    /// <param name="own">The cluster that the client connects to, if it is hosted in this application.</param>
+    /// <param name="own">
+    /// The cluster that is hosted inside this application, or null if the client connects to external servers.
+    /// </param>
     public CoordinatorConfigurationProvider(
         string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartPatience patience, OwnService? own = null)
     {
@@ -73,7 +75,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
-    /// <summary>The settings for the current caller, which are a preview if one is active.</summary>
+    /// <summary>
+    /// The settings for the current caller. While the caller is validating a proposed rollout, these are the proposed
+    /// settings.
+    /// </summary>
     private MergedSettings Settings => (_views > 0 ? _view.Value?.Settings : null) ?? (MergedSettings)Data;
 
     /// <summary>
@@ -93,14 +98,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         catch
         {
-            // The configuration is never built, so nothing else will dispose this provider.
+            // Dispose of the provider here. When loading fails, the configuration is never built, so nothing else will
+            // dispose of it.
             Dispose();
             throw;
         }
     }
 
     /// <summary>
-    /// Looks up a setting. A value that this source replaces as a whole hides its children in earlier sources.
+    /// Looks up a setting. If this provider replaces a value as a whole, such as a list, the children of that value in
+    /// earlier configuration sources are hidden.
     /// </summary>
     public override bool TryGet(string key, out string? value)
     {
@@ -115,8 +122,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     public void Dispose()
     {
         _host.Dispose();
-        // Skip the final report for a cluster that is hosted in this application, because it stops with the
-        // application.
+        // Report to the cluster that this instance is stopping. Skip the report if the cluster is hosted inside this
+        // application, because that cluster stops with the application.
         if (_own is null && _following is not null && !_stopping.IsCancellationRequested)
             _releases.End();
         _stopping.Cancel();
@@ -134,8 +141,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         ConfigSnapshot formerReleases = new(copy?.Revision ?? 0, copiedReleases);
         TimeSpan patience = _patience.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
-        // Use a separate client with a short request timeout, so that an unavailable server does not use up the startup
-        // timeout.
+        // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
+        // startup timeout.
         _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(patience);
         if (_own is not null)
             OwnService.Connect(_clientOptions, _own.OpenStored);
@@ -145,14 +152,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             (ConfigSnapshot snapshot, Exception? unconfirmed) = await SettingsReader
                 .ReadAsync(starting.Configuration, _prefix, patience, _stopping.Token).ConfigureAwait(false);
             _patience.Renew(_endpoints);
-            // A server without a quorum may have older settings than the local copy.
+            // Prefer the locally cached settings if they are newer. A server without a quorum may have returned stale
+            // settings.
             if (unconfirmed is not null && copy?.Revision > snapshot.Revision)
             {
                 _releases.Start(formerReleases);
                 StartWithoutService(unconfirmed, copy, noCopy);
                 return 0;
             }
-            // A different cluster responded. The next read, which follows immediately, logs that.
+            // A different cluster responded and lacks some settings, so start from the locally cached settings. The
+            // background read that follows immediately logs a warning.
             if (copy is not null && AnotherCluster.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _releases.Start(formerReleases);
@@ -162,7 +171,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             ReadConsistency consistency = unconfirmed is null ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
             await _releases.StartAsync(starting.Configuration, formerReleases, consistency, patience - Stopwatch.GetElapsedTime(began), _stopping.Token)
                 .ConfigureAwait(false);
-            // Load the copy first, so that its values stay in use where the current values are invalid.
+            // Load the locally cached settings first, so that a cached value stays in use if the current value of that
+            // key is invalid.
             if (copy is not null)
                 Use(copy);
             bool isWhole = await TakeAsync(starting.Configuration, snapshot, patience - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
@@ -180,8 +190,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    /// <summary>Reads the local copy.</summary>
-    /// <returns>The copy and its rollouts, or the reason why a configured copy is unusable.</returns>
+    /// <summary>Reads the file of locally cached settings.</summary>
+    /// <returns>
+    /// The cached settings and rollouts. If a cache file is configured but unusable, the reason is returned instead.
+    /// </returns>
     private (ConfigSnapshot? Copy, IReadOnlyList<ConfigEntry> Releases, string NoCopy) ReadCopy()
     {
         try
@@ -262,7 +274,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             catch (RevisionCompactedException e)
             {
-                // The history has been compacted past this revision, or the cluster has changed.
+                // The watch cannot resume, because the history has been compacted past this revision or the cluster has
+                // changed. Reload all settings.
                 SettingsLog.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
                 continue;
@@ -278,7 +291,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     /// <summary>
-    /// Applies changes and yields each resulting revision. Changes that are already queued are applied as one batch.
+    /// Watches for changes from the given revision, applies them and yields each resulting revision. Changes that have
+    /// already arrived are applied as one batch.
     /// </summary>
     private async IAsyncEnumerable<long> FollowFromAsync(long next)
     {
@@ -325,7 +339,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         await _turn.WaitAsync(_stopping.Token).ConfigureAwait(false);
         try
         {
-            // A newer revision was read in the meantime for a rollout.
+            // Discard this snapshot if a newer revision was loaded in the meantime, which happens when a rollout is
+            // processed.
             if (_revision != before && _revision > snapshot.Revision)
                 return snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -360,9 +375,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return true;
     }
 
-    /// <summary>Loads a snapshot into the table.</summary>
-    /// <param name="patience">The timeout for reading the previous values of invalid settings.</param>
-    /// <returns>Whether those values could be read.</returns>
+    /// <summary>
+    /// Loads a snapshot into the settings table. For keys with invalid values, it also reads their previous values from
+    /// the cluster.
+    /// </summary>
+    /// <param name="patience">The timeout for reading the previous values.</param>
+    /// <returns>False if the previous values could not be read in time.</returns>
     private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan patience)
     {
         _table.Replace(snapshot.Entries);
@@ -398,9 +416,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     /// <summary>
-    /// Reads the settings that a rollout is based on. If they cannot be read, the rollout does not take effect yet.
+    /// Reloads the settings, because a rollout is based on a later revision than the one that is loaded. If the
+    /// settings cannot be read, the rollout does not take effect yet.
     /// </summary>
-    /// <returns>The table's resulting revision.</returns>
+    /// <returns>The revision that is loaded afterward.</returns>
     private async Task<long> CatchUpAsync(long revision)
     {
         try

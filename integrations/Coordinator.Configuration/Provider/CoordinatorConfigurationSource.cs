@@ -4,13 +4,17 @@ using Coordinator.Client.Settings;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Creates the provider, with a client that the earlier configuration sources configure.</summary>
+/// <summary>
+/// The configuration source for Coordinator settings. It creates the provider, whose client is configured from the
+/// configuration sources that were added earlier.
+/// </summary>
 internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorConfigurationOptions options) : IConfigurationSource
 {
     public IConfigurationProvider Build(IConfigurationBuilder builder)
     {
         CoordinatorClientOptions client = new();
-        // A custom section name selects the cluster in that section instead of the application's own.
+        // If the application hosts its own cluster, use that cluster. A custom ClientSection overrides this and selects
+        // the cluster that is configured in that section.
         OwnService? own = options.ClientSection == CoordinatorConfigurationOptions.DefaultClientSection ? OwnService.Of(builder) : null;
         own?.Check();
         IReadOnlyList<string> problems = own is null ? ReadSection(builder, client) : [];
@@ -30,7 +34,8 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
 
     private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client)
     {
-        // A host's builder is already a readable configuration.
+        // The builder of a .NET host (ConfigurationManager) is also an IConfiguration, so the earlier sources can be
+        // read from it directly.
         if (builder is IConfiguration present)
             return OptionsBinder.BindClient(present.GetSection(options.ClientSection), client, present as IConfigurationRoot);
         ConfigurationBuilder earlier = new();
@@ -44,7 +49,8 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
                 continue;
             if (source is StreamConfigurationSource { Stream: not null } once)
                 streams.Add((once, Buffer(once)));
-            // Wrap the chained configuration so that it is not disposed, because the application still uses it.
+            // Create a new source for a chained configuration, so that disposing the temporary configuration below does
+            // not dispose of the chained one, which the application still uses.
             earlier.Add(source is ChainedConfigurationSource { Configuration: { } chained }
                 ? new ChainedConfigurationSource { Configuration = chained }
                 : source);

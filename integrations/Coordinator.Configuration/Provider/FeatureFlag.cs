@@ -1,9 +1,9 @@
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Helpers for Microsoft.FeatureManagement flags, which are either true or false (a switch) or have conditions.
-/// Conditions would still apply alongside a switch, so a switch replaces them. Turning a feature off then always takes
-/// effect.
+/// Helpers for Microsoft.FeatureManagement feature flags. A flag has either an on/off value (a switch) or conditions
+/// under "EnabledFor". If both exist, the library still applies the conditions. The provider therefore lets an on/off
+/// value replace the conditions, so that turning a feature off always takes effect.
 /// </summary>
 internal static class FeatureFlag
 {

@@ -5,8 +5,9 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Finds the host that is built with a configuration, using the diagnostic events that .NET raises for tools. A
-/// configuration source has no other access to the application's services. A failure here never fails the host's build.
+/// Finds the .NET host that is built with a given configuration provider, by listening to the diagnostic events that
+/// the host builder raises. A configuration source has no other way to access the application's services. A failure in
+/// this class never fails the host's build.
 /// </summary>
 internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>, IDisposable
 {
@@ -29,7 +30,8 @@ internal sealed class HostObserver : IObserver<DiagnosticListener>, IObserver<Ke
     /// <summary>Subscribes to the hosting events.</summary>
     /// <param name="building">Called before the host is built. It can still add services.</param>
     /// <param name="found">
-    /// Called with the built host and its registrations, which are null for older hosts that do not report them.
+    /// Called with the built host and its service registrations. The registrations are null if the host builder does
+    /// not report them.
     /// </param>
     /// <param name="failed">Called if one of the other callbacks throws.</param>
     public HostObserver(

@@ -22,7 +22,8 @@ internal static class JsonFlattener
     /// <exception cref="FormatException">The value contains a duplicate name.</exception>
     public static IDictionary<string, string?> Flatten(string path, string json, out IReadOnlyList<string> lists)
     {
-        // Parse the value alone first, so that the wrapper cannot close an unterminated value.
+        // Parse the value on its own first. Otherwise, the closing brace that is appended below could make an
+        // unterminated value look valid.
         using (JsonDocument value = JsonDocument.Parse(json, AsInAppSettings))
             lists = [.. ListsIn(path, value.RootElement)];
         string document = $"{{{JsonSerializer.Serialize(path)}:{json}\n}}";

@@ -1,8 +1,9 @@
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The settings that result from merging all keys, by path. A value that is replaced as a whole leaves nothing behind
-/// here or in earlier sources, such as the tail of a longer list or the conditions of a switched flag.
+/// The settings that result from merging all configuration keys, by path. When a value is replaced as a whole, its old
+/// children are removed here and hidden in earlier configuration sources. For example, a shorter list drops the extra
+/// items of a longer one, and a feature flag's on/off value drops the flag's conditions.
 /// </summary>
 internal sealed class MergedSettings() : Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase)
 {
@@ -14,7 +15,8 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
         foreach (string path in setting.Replaced)
         {
             _replaced.Add(path);
-            // Remove the old children. Merging item by item would keep the tail of a longer list.
+            // Remove the old children of the replaced value. Merging item by item would keep the extra items of a
+            // longer list.
             if (!_sections.Contains(path))
                 continue;
             foreach (string part in Keys.Where(known => SettingPath.IsBelow(known, path)).ToList())
@@ -32,7 +34,8 @@ internal sealed class MergedSettings() : Dictionary<string, string?>(StringCompa
         && this.All(setting => other.TryGetValue(setting.Key, out string? value) && value == setting.Value);
 
     /// <summary>
-    /// Returns whether the path is replaced as a whole, so that earlier sources are ignored below it.
+    /// Returns whether the value at the path, or at one of its parents, is replaced as a whole. Earlier configuration
+    /// sources are ignored below such a path.
     /// </summary>
     public bool IsWhole(string? path)
     {

@@ -5,23 +5,29 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// A cluster that is hosted in the application itself. Settings are needed before the host is built, but the cluster
-/// runs only with the host, so they are read from its stored state until then.
+/// A Coordinator cluster that is hosted inside the application. The application needs its settings before its host is
+/// built, but the cluster starts only with the host. Until then, the settings are read directly from the cluster's
+/// database.
 /// </summary>
 /// <param name="Name">A human-readable description of where the settings are stored.</param>
 /// <param name="Check">Throws if the settings cannot be read before the host is built.</param>
-/// <param name="OpenStored">Opens a read-only connection to the stored state.</param>
+/// <param name="OpenStored">Opens a read-only connection to the state in the database.</param>
 /// <param name="Open">Opens a connection to the running cluster.</param>
 /// <param name="Running">Completes when the cluster is running.</param>
 internal sealed record OwnService(
     string Name, Action Check, Func<CancellationToken, Task<WebSocket>> OpenStored, Func<CancellationToken, Task<WebSocket>> Open, Task Running)
 {
-    /// <summary>A placeholder address for messages. It is never connected to.</summary>
+    /// <summary>
+    /// A placeholder address that appears in log and error messages. No connection is ever made to it.
+    /// </summary>
     public const string Endpoint = "http://this-instance";
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, OwnService> OfBuilders = [];
 
-    /// <summary>Returns the builder's in-application cluster, or null if it has none.</summary>
+    /// <summary>
+    /// Returns the cluster that is hosted inside the application and registered with this configuration builder, or
+    /// null if there is none.
+    /// </summary>
     public static OwnService? Of(IConfigurationBuilder builder) => OfBuilders.TryGetValue(builder, out OwnService? own) ? own : null;
 
     /// <summary>

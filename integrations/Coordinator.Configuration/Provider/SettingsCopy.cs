@@ -6,8 +6,8 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The local copy of the latest settings. The file is always either complete or missing. A file that was modified or
-/// belongs to another prefix is rejected entirely.
+/// The file that caches the latest settings locally, so that the application can start without the cluster. The file is
+/// always either complete or missing. A file that was modified or belongs to another prefix is rejected entirely.
 /// </summary>
 internal sealed class SettingsCopy(string file, string prefix)
 {
@@ -30,7 +30,7 @@ internal sealed class SettingsCopy(string file, string prefix)
             ReleasesSha256 = released is null ? null : Hash(released),
         });
         string path = Path.GetFullPath(file);
-        // Use the same folder, because a move is atomic only within a file system.
+        // Create the temporary file in the same folder, because a move is atomic only within one file system.
         string next = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
@@ -100,7 +100,7 @@ internal sealed class SettingsCopy(string file, string prefix)
     private static FileStreamOptions Options()
     {
         FileStreamOptions options = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        // Settings often contain secrets.
+        // Make the file readable only by its owner, because settings often contain secrets.
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         return options;
@@ -108,8 +108,8 @@ internal sealed class SettingsCopy(string file, string prefix)
 
     private sealed record Content(string? Format, string? Prefix, long Revision, string? Sha256, IReadOnlyList<Item>? Items)
     {
-        // These properties are excluded from the hash, because earlier versions may share the file and do not know
-        // them.
+        // The following properties are excluded from the Sha256 checksum, because earlier versions of this library may
+        // share the file and do not know them.
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]
         public string? Cluster { get; init; }

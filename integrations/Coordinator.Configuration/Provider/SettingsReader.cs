@@ -9,23 +9,25 @@ internal static class SettingsReader
     /// <summary>The maximum number of previous values of one key that are searched for a valid value.</summary>
     private const int FormerMax = 10;
 
-    /// <summary>The maximum number of such reads across all keys.</summary>
+    /// <summary>The maximum total number of reads of previous values, across all keys with invalid values.</summary>
     private const int FormerReadsMax = 100;
 
     /// <summary>
-    /// The share of the startup timeout for the linearizable read. The rest is for reading from a server that has no
-    /// quorum.
+    /// The fraction of the startup timeout that the linearizable read can use. The remaining time is for the fallback
+    /// read from a server that has no quorum.
     /// </summary>
     private const double LinearizableShare = 0.8;
 
     /// <summary>
-    /// Slightly larger, so that the client's own timeout, which has a more informative message, expires first.
+    /// The fraction of the startup timeout after which the linearizable read is canceled. It is slightly larger than
+    /// <see cref="LinearizableShare"/>, so that the client's own timeout, which has a more informative message, expires
+    /// first.
     /// </summary>
     private const double LinearizableShareMax = 0.85;
 
     /// <summary>
-    /// Returns the request timeout for the startup client. The client abandons an unresponsive server after half of
-    /// this time.
+    /// Returns the request timeout for the client that reads the settings at startup. The client switches to another
+    /// server if one does not respond within half of this time.
     /// </summary>
     public static TimeSpan RequestTimeout(TimeSpan startTimeout) => startTimeout * LinearizableShare;
 
@@ -50,7 +52,8 @@ internal static class SettingsReader
             }
             catch (RevisionCompactedException) when (Stopwatch.GetElapsedTime(began) < startTimeout)
             {
-                // The revision was compacted between two pages. Retry at a later revision.
+                // The revision was compacted while the settings were being read page by page. Retry at a later
+                // revision.
                 continue;
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException
@@ -67,11 +70,12 @@ internal static class SettingsReader
     }
 
     /// <summary>
-    /// Supplies the table with previous values of its invalid keys, going back until a valid value is found.
+    /// For each key with an invalid value, reads earlier values until it finds a valid one, and gives that value to the
+    /// table.
     /// </summary>
     /// <remarks>
-    /// The most recently changed keys come first, because the history of older changes may be compacted. The reads need
-    /// no quorum, because history does not change.
+    /// The most recently changed keys are read first, because the history of older changes may be compacted. The reads
+    /// need no quorum, because history does not change.
     /// </remarks>
     /// <returns>False if the reads did not complete in time.</returns>
     public static async Task<bool> ReadFormerAsync(

@@ -13,7 +13,10 @@ namespace Coordinator.Configuration.Provider;
 /// </summary>
 internal sealed class SettingsTable(string prefix, ILogger log)
 {
-    /// <summary>The size of "false" in UTF-16, with a byte order mark and a line break.</summary>
+    /// <summary>
+    /// The maximum size, in bytes, of a feature flag's on/off value. It fits "false" in UTF-16 with a byte order mark
+    /// and a line break.
+    /// </summary>
     private const int SwitchBytesMax = 16;
 
     private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
@@ -50,7 +53,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         _entries[entry.Key] = entry;
         StoredSetting? setting = StoredSetting.Read(entry, SettingPath.Of(entry.Key, prefix), out string? problem);
         Used? former = _used.GetValueOrDefault(entry.Key);
-        // Malformed JSON may be intended as text. If the previous value was a JSON document, treat it as a mistake.
+        // A value that looks like malformed JSON may be intended as plain text, so accept it. If the previous value was
+        // a JSON document, treat the new value as a mistake and keep the previous one.
         if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
         {
             _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
@@ -78,7 +82,9 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         if (StoredSetting.Read(former, SettingPath.Of(former.Key, prefix), out string? problem) is not { } setting)
             return false;
         bool isCertain = problem is null;
-        // Malformed JSON that follows a valid document is a mistake. If it follows plain text, it is intended as text.
+        // Use the previous value if the current one is unusable, or if the current one is malformed JSON and the
+        // previous one was a valid JSON document. If the previous value was plain text, the current value is taken as
+        // text too.
         if (!_used.ContainsKey(former.Key) || (isCertain && setting.IsDocument))
         {
             IsChanged = true;
@@ -96,7 +102,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     }
 
     /// <summary>
-    /// Sorts entries by increasing precedence. Rollout records are skipped, which matters only for an empty prefix.
+    /// Sorts entries by increasing precedence. The internal keys that store rollouts are skipped. They are among the
+    /// entries only if the prefix is empty.
     /// </summary>
     public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
         .Where(entry => !ReleaseNames.IsRelease(entry.Key))
@@ -105,8 +112,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         .ThenBy(entry => entry.Key, StringComparer.Ordinal);
 
     /// <summary>
-    /// Like <see cref="InOrder"/>, but omits the conditions of flags that were switched on or off after the conditions
-    /// were written.
+    /// Sorts entries as <see cref="InOrder"/> does, and omits the conditions of a feature flag if the flag was set to
+    /// true or false after the conditions were written.
     /// </summary>
     public static IEnumerable<ConfigEntry> InEffect(IEnumerable<ConfigEntry> entries, string prefix)
     {
@@ -170,7 +177,7 @@ internal sealed class SettingsTable(string prefix, ILogger log)
 
     private bool IsBroken(ConfigEntry entry) => !_used.TryGetValue(entry.Key, out Used? used) || used.IsDoubtful;
 
-    // A restored cluster may have assigned the same revision to a different value.
+    // Compare the values too, because a restored cluster may have assigned the same revision to a different value.
     private static bool IsSame(ConfigEntry known, ConfigEntry entry) =>
         known.ModifyRevision == entry.ModifyRevision && known.ContentType == entry.ContentType
         && known.Value.Span.SequenceEqual(entry.Value.Span);

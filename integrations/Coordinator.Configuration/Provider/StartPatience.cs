@@ -3,15 +3,18 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Tracks how long application startup can still wait for an unavailable service. This type is thread-safe.
+/// Tracks how much longer application startup can wait for an unavailable cluster. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// All sources of one builder share the time, so a source gets only what earlier sources have not used. This also
-/// applies when .NET recreates a provider after another source is added.
+/// All Coordinator sources of one configuration builder share the startup timeout, so a source gets only the time that
+/// earlier sources have not used. This also applies when .NET recreates a provider after another source is added.
 /// </remarks>
 internal sealed class StartPatience
 {
-    /// <summary>The minimum wait, which is enough to check whether the service is available again.</summary>
+    /// <summary>
+    /// The minimum time that a source waits even if the shared timeout is used up. It is enough to check whether the
+    /// cluster is available again.
+    /// </summary>
     private static readonly TimeSpan LeftMin = TimeSpan.FromMilliseconds(100);
 
     private static readonly ConditionalWeakTable<IConfigurationBuilder, StartPatience> OfBuilders = [];
@@ -34,8 +37,8 @@ internal sealed class StartPatience
     }
 
     /// <summary>
-    /// Resets the time after the service has responded or startup has failed, so that another attempt gets the full
-    /// timeout.
+    /// Resets the time that has been spent waiting, so that the next attempt gets the full timeout. Call this method
+    /// after the cluster has responded or startup has failed.
     /// </summary>
     public void Renew(string endpoints)
     {

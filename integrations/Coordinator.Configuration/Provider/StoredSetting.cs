@@ -3,11 +3,14 @@ using Coordinator.Client;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>The settings that one key's value produces: a single setting, or the settings of a JSON document.</summary>
+/// <summary>
+/// The settings that one key's value produces, which are either a single setting or all settings in a JSON document.
+/// </summary>
 /// <param name="Path">The key's path.</param>
 /// <param name="Settings">The settings by full path.</param>
 /// <param name="Replaced">
-/// The paths whose children this value replaces: its lists and the conditions of its flags.
+/// The paths whose existing children this value removes. These are the paths of its lists, and the condition paths of
+/// the feature flags that it sets to true or false.
 /// </param>
 /// <param name="IsDocument">Whether the value is a JSON object or list.</param>
 internal sealed record StoredSetting(

@@ -23,8 +23,8 @@ public sealed class SettingsRelease
     public string Prefix => _release.Prefix;
 
     /// <summary>
-    /// Gets the label of the instances that receive the rollout first, or <see langword="null"/> if it was published to
-    /// all instances immediately.
+    /// Gets the label that selects the application instances that receive the rollout first, or <see langword="null"/>
+    /// if the rollout was published to all instances immediately.
     /// </summary>
     public string? First => _release.First;
 
@@ -51,13 +51,16 @@ public sealed class SettingsRelease
     /// <summary>Gets the reason why the rollout was dropped, or <see langword="null"/> if it was not dropped.</summary>
     public string? Reason => _release.Reason;
 
-    /// <summary>Waits until all targeted instances use the rollout and have been healthy for five seconds.</summary>
+    /// <summary>
+    /// Waits until all targeted application instances use the rollout's settings and have been healthy for five
+    /// seconds.
+    /// </summary>
     /// <remarks>
-    /// Before publication, the targets are the instances with the rollout's label, and at least one must exist. After
-    /// publication, they are all running instances.
+    /// Before the rollout is published, it targets the instances with its label, and at least one such instance must
+    /// exist. After it is published, it targets all running instances.
     /// </remarks>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>A task that completes when the rollout has been adopted.</returns>
+    /// <returns>A task that completes when the targeted instances have adopted the rollout.</returns>
     /// <exception cref="CoordinatorException">
     /// The rollout was dropped. The code is <c>ReleaseRefused</c>, and the message contains the reason.
     /// </exception>

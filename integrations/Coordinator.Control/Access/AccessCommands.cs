@@ -18,7 +18,7 @@ internal static class AccessCommands
 
     private static Command Get()
     {
-        Command get = new("get", "Prints the policy in the format that put accepts.");
+        Command get = new("get", "Prints the policy in the format that \"access put\" accepts.");
         get.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
@@ -31,7 +31,7 @@ internal static class AccessCommands
 
     private static Command Put()
     {
-        Argument<string> file = new("file") { Description = "A JSON file, or - for standard input. If it contains the \"version\" from get, the command fails if the policy has changed since." };
+        Argument<string> file = new("file") { Description = "A JSON file, or - for standard input. If it contains the \"version\" that \"access get\" printed, the command fails if the policy has changed since then." };
         Command put = new("put", "Replaces the whole policy.") { file };
         put.SetAction(async (parsed, cancelled) =>
         {
@@ -95,8 +95,8 @@ internal static class AccessCommands
     }
 
     /// <summary>
-    /// Returns the prefixes for which the caller has any permission, wider prefixes first. An empty string stands for
-    /// all names.
+    /// Returns the name prefixes for which the caller has any permission. A prefix comes before the longer prefixes
+    /// that it contains. An empty string stands for all names.
     /// </summary>
     public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CancellationToken cancelled)
     {
@@ -108,7 +108,7 @@ internal static class AccessCommands
         }
         catch (CoordinatorException e) when (e.Code == ErrorCodes.UnknownPath)
         {
-            // A server of the first release has no access control.
+            // The server runs the first version, which has no access control, so all names are allowed.
             return [""];
         }
         return caller["grants"] is { } grants && !caller["operator"]!.GetValue<bool>()

@@ -38,7 +38,7 @@ internal static class TokenCommands
         Argument<string> identity = new("identity") { Description = "The identity that the token represents, such as shop-api." };
         Option<string[]> groups = new("--member-of") { Description = "The policy groups that the identity belongs to.", HelpName = "group", AllowMultipleArgumentsPerToken = true };
         Option<TimeSpan?> expires = Durations.Option("--expires", "The token's lifetime. By default, it never expires.", "90d or 12h");
-        Option<string?> note = new("--note") { Description = "A note that ls displays.", HelpName = "text" };
+        Option<string?> note = new("--note") { Description = "A note that \"token ls\" displays.", HelpName = "text" };
         Command create = new("create", "Creates a token and prints it. The token cannot be displayed again.") { identity, groups, expires, note };
         create.SetAction(async (parsed, cancelled) =>
         {
@@ -65,7 +65,7 @@ internal static class TokenCommands
 
     private static Command End()
     {
-        Argument<long> id = new("id") { Description = "The token id, as shown by ls." };
+        Argument<long> id = new("id") { Description = "The token id, as shown by \"token ls\"." };
         Command end = new("end", "Revokes a token. It stops working within five seconds.") { id };
         end.SetAction(async (parsed, cancelled) =>
         {

@@ -7,8 +7,9 @@ namespace Coordinator.Control;
 
 /// <summary>The "bench" command, which measures the cluster's performance from a few clients on this machine.</summary>
 /// <remarks>
-/// It uses only its own names, and its keys are bound to its sessions, so they are removed however it exits. It creates
-/// few enough revisions to preserve other users' history.
+/// The benchmark uses unique lock names and keys. The keys are bound to its sessions, so they are deleted even if the
+/// command is killed. It limits its writes, so that it does not push other users' changes out of the configuration
+/// history.
 /// </remarks>
 internal static class BenchCommand
 {
@@ -18,11 +19,15 @@ internal static class BenchCommand
     private const int ValueBytes = 100;
 
     /// <summary>
-    /// Limits the puts, because a cluster retains only the last 100,000 revisions of all users together.
+    /// The maximum number of writes in a benchmark. A cluster retains only the last 100,000 configuration revisions, so
+    /// more writes would push out other users' history.
     /// </summary>
     private const int PutsMax = 10_000;
 
-    /// <summary>The first requests include connection setup and JIT compilation.</summary>
+    /// <summary>
+    /// The duration of the unmeasured run before each benchmark. It keeps connection setup and JIT compilation out of
+    /// the results.
+    /// </summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.5);
 
     public static Command Build()
@@ -30,7 +35,7 @@ internal static class BenchCommand
         Option<int> clients = new("--clients") { Description = $"The number of concurrent clients, 1 to {ClientsMax}.", HelpName = "number", DefaultValueFactory = _ => 8 };
         Option<int> seconds = new("--seconds") { Description = $"The duration of each benchmark in seconds, 1 to {SecondsMax}.", HelpName = "number", DefaultValueFactory = _ => 3 };
         Option<bool> yes = new("--yes", "-y") { Description = "Skips the confirmation, even if the cluster is in use." };
-        Command bench = new("bench", "Benchmarks locks, puts and gets, using temporary names. The load affects other users of the cluster.") { clients, seconds, yes };
+        Command bench = new("bench", "Benchmarks locks and configuration writes and reads, using temporary names. The load affects other users of the cluster.") { clients, seconds, yes };
         bench.SetAction(async (parsed, cancelled) =>
         {
             int count = InRange("--clients", parsed.GetValue(clients), ClientsMax);

@@ -12,8 +12,8 @@ namespace Coordinator.Control;
 internal static class ClusterCommands
 {
     /// <summary>
-    /// The --group option. If it is omitted, commands that display groups use all groups, and commands that change a
-    /// group use group 0.
+    /// The --group option, which selects a Raft group. If it is omitted, commands that display groups use all groups,
+    /// and commands that change a group use group 0.
     /// </summary>
     public static Option<int?> Group { get; } = new("--group") { Description = "The group to use, in a cluster with several groups.", HelpName = "number" };
 
@@ -67,7 +67,8 @@ internal static class ClusterCommands
         transfer.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            // Read the status first, because a failure after the transfer would look like a failed transfer.
+            // Read the status before the transfer. If that read failed after the transfer, the command would report an
+            // error although the transfer succeeded.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
             if (Output.IsJson(parsed))
@@ -99,8 +100,9 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Returns the highest level that all servers support. If that is not above the current level, returns the highest
-    /// level that this version knows, so that the cluster reports which server is not ready.
+    /// Returns the feature level to confirm when the user does not specify one. This is the highest level that all
+    /// servers support. If that is not above the current level, the highest level that coordctl knows is returned
+    /// instead, so that the cluster's error names the server that is not upgraded.
     /// </summary>
     internal static int LevelToConfirm(IReadOnlyList<GroupInfo> groups)
     {
@@ -109,8 +111,8 @@ internal static class ClusterCommands
         return possible > level ? possible : Math.Max(level, FeatureLevels.Known);
     }
 
-    /// <summary>Describes groups.</summary>
-    /// <param name="only">A single group, or null for all groups.</param>
+    /// <summary>Reads the descriptions of Raft groups from the cluster.</summary>
+    /// <param name="only">The number of a single group, or null for all groups.</param>
     public static async Task<List<GroupInfo>> ReadAsync(CoordinatorClient client, int? only, CancellationToken cancelled)
     {
         List<GroupInfo> groups = [];
@@ -144,8 +146,9 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Returns a peer's JSON output with its actual silo. In an Orleans cluster, peers move between silos and the group
-    /// knows only each peer's database, which must not be reported as the silo.
+    /// Returns the JSON output for a peer, with the silo that currently runs it. In an Orleans cluster, peers move
+    /// between silos, and the group description contains the peer's database in place of a silo. The silo is therefore
+    /// taken from the status response.
     /// </summary>
     public static JsonObject JsonOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
@@ -203,7 +206,8 @@ internal static class ClusterCommands
         .Where(one => only is null || one!["group"]!.GetValue<int>() == only).SelectMany(one => one!["peers"]!.AsArray()).Select(peer => peer!);
 
     /// <summary>
-    /// Returns the names that the session waits for, or only their count if the waits ended before the names were read.
+    /// Returns the names of the resources that the session waits for. If the waits ended before the names could be
+    /// read, returns only the number of waits.
     /// </summary>
     private static string WaitsOf(SessionDescription session, WaitedFor? waitedFor)
     {

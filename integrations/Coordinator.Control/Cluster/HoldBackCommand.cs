@@ -4,15 +4,18 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>The "end-hold-back" command, which ends a restored cluster's grace period early.</summary>
+/// <summary>
+/// The "end-hold-back" command. After a restore, the cluster grants no locks for a grace period, and this command ends
+/// that period early.
+/// </summary>
 internal static class HoldBackCommand
 {
     private const string Risk =
         "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
 
-    /// <summary>Explains why no locks are granted.</summary>
+    /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
     public static string Describe(DateTimeOffset until) =>
-        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because former holders may still be running. If all of them have stopped, run \"coordctl end-hold-back\" to end the grace period.";
+        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
 
     public static Command Build()
     {

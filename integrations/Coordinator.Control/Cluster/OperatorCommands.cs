@@ -63,7 +63,7 @@ internal static class OperatorCommands
     private static Command Rebuild()
     {
         RecoverOptions survivors = new(NoSilosMessage);
-        Argument<string> path = new("file") { Description = "The snapshot file to create for a server's --restore. With --all, the folder to create." };
+        Argument<string> path = new("file") { Description = "The snapshot file to create, which a server can restore with --restore. With --all, the folder to create." };
         Option<string?> yes = new("--yes") { Description = "The cluster id, as confirmation. If it is omitted, you are prompted for it.", HelpName = "id" };
         Command rebuild = new("rebuild", "Writes the surviving data to a new snapshot file. Data that only the lost peers had is discarded.") { path, yes };
         survivors.AddTo(rebuild, ClusterCommands.Group);

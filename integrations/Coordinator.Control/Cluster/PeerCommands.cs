@@ -26,7 +26,7 @@ internal static class PeerCommands
 
     private static Command Add()
     {
-        Option<bool> learner = new("--learner") { Description = "Adds a permanent learner, which never votes." };
+        Option<bool> learner = new("--learner") { Description = "Adds the peer as a permanent learner, which replicates the log but never votes." };
         Option<string?> silo = new("--silo", "--database") { Description = "The server that hosts the new peer, or its database in an Orleans cluster. The default is the location of the peer that it replaces.", HelpName = "name" };
         Option<long?> replaces = new("--replaces") { Description = "The voter that the new peer replaces once it has caught up.", HelpName = "peer" };
         Command add = new("add", "Adds a peer to a group. The peer becomes a voter once it has caught up.") { ClusterCommands.Group, learner, silo, replaces };

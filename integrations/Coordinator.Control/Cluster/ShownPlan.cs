@@ -3,14 +3,14 @@ using Coordinator.Raft;
 
 namespace Coordinator.Control;
 
-/// <summary>The JSON output of a group's recovery plan.</summary>
-/// <param name="Voters">The ids of the voters. Lost voters are also listed by id.</param>
+/// <summary>The JSON output of a Raft group's recovery plan.</summary>
+/// <param name="Voters">The peer ids of the group's voters.</param>
 /// <param name="CertainIndex">
-/// Entries up to this index are certainly committed. Later entries up to <paramref name="LastIndex"/> may be committed,
-/// and a rebuild includes them.
+/// Log entries up to this index are known to be committed. Later entries up to <paramref name="LastIndex"/> may be
+/// committed, and a rebuild includes them.
 /// </param>
 /// <param name="LostCouldCommit">
-/// Whether the lost voters could have committed later entries, which are then lost with them.
+/// Whether the lost voters could have committed entries that no surviving peer has. Such entries cannot be recovered.
 /// </param>
 internal sealed record ShownPlan(
     Guid ClusterId, int Group, bool HasQuorum, IReadOnlyList<long> Voters, IReadOnlyList<long> LostVoters, long CertainIndex, long LastIndex,
@@ -28,12 +28,13 @@ internal sealed record ShownPlan(
 /// <summary>A surviving peer in a recovery plan.</summary>
 /// <param name="Source">The location that the peer's data was read from.</param>
 /// <param name="DroppedFrom">
-/// The first of its entries that the best log does not contain, or null if it contains all of them.
+/// The index of the peer's first log entry that is not in the log chosen for the rebuild, or null if that log contains
+/// all of the peer's entries.
 /// </param>
-/// <param name="WentBack">The evidence that its database was rolled back, or null if it was not.</param>
+/// <param name="WentBack">The evidence that the peer's database was rolled back, or null if it was not.</param>
 internal sealed record ShownSurvivor(
     long Peer, string Source, bool IsBest, long LastTerm, long FirstIndex, long LastIndex, long CommitIndex, long? DroppedFrom, string? WentBack);
 
-/// <summary>A corrupt peer in a recovery plan.</summary>
-/// <param name="Why">The corrupt row and its problem.</param>
+/// <summary>A peer with corrupt data in a recovery plan.</summary>
+/// <param name="Why">A description of the corrupt row and what is wrong with it.</param>
 internal sealed record ShownDamage(long Peer, string Source, string Why);

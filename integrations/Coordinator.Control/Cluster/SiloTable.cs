@@ -5,13 +5,15 @@ namespace Coordinator.Control;
 /// <summary>Prints the servers from a /v1/status response, with their versions and warnings.</summary>
 internal static class SiloTable
 {
-    /// <summary>This many characters are enough to identify a commit.</summary>
+    /// <summary>
+    /// The number of characters of a commit hash that are shown, which is enough to identify the commit.
+    /// </summary>
     private const int CommitMax = 8;
 
     public static void Write(JsonObject status)
     {
         JsonNode[] silos = [.. status["silos"]?.AsArray().Select(silo => silo!) ?? []];
-        // Earlier versions do not report their version.
+        // For a single server, print its version. Earlier server versions do not include it in the status.
         if (silos.Length == 0 && status["program"] is not null)
             Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
@@ -21,7 +23,8 @@ internal static class SiloTable
     }
 
     /// <summary>
-    /// Returns the warnings of all servers. An earlier version reports only the warnings of the contacted server.
+    /// Returns the warnings of all servers. If the contacted server runs an earlier version, only its own warnings are
+    /// available.
     /// </summary>
     internal static IEnumerable<string> WarningsOf(JsonObject status)
     {

@@ -58,8 +58,8 @@ internal static class CompletionCommand
         """;
 
     /// <summary>
-    /// Builds the command that the scripts call. It prints the completions for a position in the command line, one per
-    /// line.
+    /// Builds the hidden command that the shell completion scripts call. It prints the completions for a position in
+    /// the command line, one per line.
     /// </summary>
     public static Command BuildAnswer(RootCommand root)
     {
@@ -74,8 +74,9 @@ internal static class CompletionCommand
             string word = ((TextCompletionContext)typed.GetCompletionContext()).AtCursorPosition(at).WordToComplete;
             foreach (CompletionItem item in typed.GetCompletions(at))
             {
-                // Suggest options only after the user has started one. "/?" is the Windows help option, not a path.
-                // Skip names with control characters, because the output has one name per line.
+                // Suggest options only after the user has typed the first character of one. This includes "/?", the
+                // Windows help option. Skip names that contain control characters, because the output has one name per
+                // line.
                 if (item.Label.StartsWith(word, StringComparison.Ordinal) && (word.Length > 0 || item.Label[0] is not ('-' or '/'))
                     && !item.Label.Any(char.IsControl))
                 {

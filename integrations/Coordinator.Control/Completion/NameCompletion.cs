@@ -17,8 +17,8 @@ internal static class NameCompletion
     public static IEnumerable<CompletionItem> Jobs(CompletionContext context) =>
         Read(context, (client, prefix, cancelled) => client.Jobs.ListAsync(prefix, cancellationToken: cancelled).Select(job => job.Name));
 
-    // Help generation also requests completions, without a text context. Return none then, so that the help does not
-    // depend on the cluster.
+    // System.CommandLine also requests completions when it generates help, with a different context type. Return no
+    // names in that case, so that the help does not depend on the cluster.
     private static IEnumerable<CompletionItem> Read(CompletionContext context, Func<CoordinatorClient, string, CancellationToken, IAsyncEnumerable<string>> names) =>
         context is TextCompletionContext ? ReadAsync(context, names).GetAwaiter().GetResult().Select(name => new CompletionItem(name)) : [];
 

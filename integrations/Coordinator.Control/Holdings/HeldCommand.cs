@@ -6,7 +6,9 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>The "held" command, which shows who held a lock, for which period, and how the grant ended.</summary>
+/// <summary>
+/// The "held" command, which shows who held a lock or other resource, for which period, and why the hold ended.
+/// </summary>
 internal static class HeldCommand
 {
     private static readonly Dictionary<string, string> Ends = new()
@@ -25,10 +27,10 @@ internal static class HeldCommand
 
     public static Command Build()
     {
-        Argument<string> name = new("name") { DefaultValueFactory = _ => "", Description = "The lock, semaphore, election or lease. By default, the past holders of all names are shown.", CompletionSources = { NameCompletion.Holdings } };
+        Argument<string> name = new("name") { DefaultValueFactory = _ => "", Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.", CompletionSources = { NameCompletion.Holdings } };
         Option<ReadTime?> at = TimeOptions.Make("--at", "Shows the holders at this time."), since = TimeOptions.Make("--since", "Shows the holders since this time."), until = TimeOptions.Make("--until", "Shows the holders up to this time.");
-        Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind.", HelpName = "lock|semaphore|election|lease" };
-        Command held = new("held", "Shows who held a name, for which period, and how each grant ended, most recent first. Exits with code 1 if no holder is recorded.") { name, at, since, until, kind, ClusterCommands.Group };
+        Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind of resource.", HelpName = "lock|semaphore|election|lease" };
+        Command held = new("held", "Shows who held a lock or other resource, for which period, and why each hold ended, most recent first. Exits with code 1 if no holder is recorded.") { name, at, since, until, kind, ClusterCommands.Group };
         held.SetAction(async (parsed, cancelled) =>
         {
             if (parsed.GetValue(at) is not null && (parsed.GetValue(since) ?? parsed.GetValue(until)) is not null)

@@ -4,38 +4,41 @@ using System.Diagnostics;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Runs a command while a grant is held. The command is killed when the grant is lost. On Linux and Windows, it is also
-/// killed when coordctl exits for any reason.
+/// Runs a child process while coordctl holds a lock or leadership. The process is killed when the lock or leadership is
+/// lost. On Linux and Windows, it is also killed when coordctl exits for any reason.
 /// </summary>
 internal static class HeldProcess
 {
-    // env searches only PATH. .NET searches the current folder first, which may contain an untrusted file with that
-    // name.
+    // Start programs through env, which searches only PATH. .NET would search the current folder first, which may
+    // contain an untrusted file with the program's name.
     private const string Env = "/usr/bin/env";
 
     private const UnixFileMode Executable = UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
-    // Restores the default SIGPIPE handling with coreutils. .NET ignores SIGPIPE, and child processes would inherit
-    // that.
+    // A command prefix that restores the default SIGPIPE handling, using GNU env. .NET ignores SIGPIPE, and child
+    // processes would otherwise inherit that setting.
     private static readonly string[] EndsWithItsPipe = [Env, "--default-signal=PIPE"];
 
-    // Uses util-linux to make the kernel kill the command when the thread that started it exits.
+    // A command prefix that uses setpriv from util-linux, so that the kernel kills the child process when the thread
+    // that started it exits.
     private static readonly string[] BoundToParent = ["setpriv", "--pdeathsig", "KILL", "--"];
 
     private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(30);
 
-    /// <summary>Enough time for a signal to reach its handler, even on a busy machine.</summary>
+    /// <summary>
+    /// How long to wait for a signal to reach coordctl's signal handler. It is long enough for a busy machine.
+    /// </summary>
     private static readonly TimeSpan SignalDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>Runs the command.</summary>
-    /// <param name="lost">Kills the command when canceled.</param>
-    /// <returns>The command's exit code, or null if the command was not found or could not be started.</returns>
+    /// <summary>Runs the child process and waits for it to exit.</summary>
+    /// <param name="lost">A token that is canceled when the lock is lost, which kills the process.</param>
+    /// <returns>The process's exit code, or null if the program was not found or could not be started.</returns>
     public static Task<int?> RunAsync(
         IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, Signals signals, CancellationToken lost)
     {
         TaskCompletionSource<int?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Use a dedicated thread that lives as long as the command, because the kernel kills the command when this
-        // thread exits.
+        // Start the child process from a dedicated thread that lives as long as the process, because on Linux the
+        // kernel kills the process when that thread exits.
         new Thread(() =>
         {
             try
@@ -54,8 +57,8 @@ internal static class HeldProcess
     private static int? Run(
         IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, Signals signals, CancellationToken lost)
     {
-        // Detect a missing command here. A wrapper would report it with an exit code that the command could also
-        // return.
+        // Check here that the program exists. The env and setpriv prefixes would report a missing program with an exit
+        // code that the program itself could also return.
         if (PathOf(command[0]) is not { } program)
             return null;
         string[][] wrappers = OperatingSystem.IsLinux() ? [[.. EndsWithItsPipe, .. BoundToParent], [Env, .. BoundToParent]] : [];
@@ -70,8 +73,8 @@ internal static class HeldProcess
             while (!process.WaitForExit(ReapInterval))
                 family.Reap(process.Id);
         }
-        // The command may have exited because of a signal to the whole process group, such as Ctrl-C, that has not
-        // reached this process's handler yet.
+        // The child process may have exited because of a signal to the whole process group, such as Ctrl-C. Wait
+        // briefly, because that signal may not have reached coordctl's own handler yet.
         if (signals.Received == 0 && !lost.IsCancellationRequested && family.StartedBy(process.Id, []).Count > 0)
             lost.WaitHandle.WaitOne(SignalDelay);
         WaitForOthers(signals, family, lost);
@@ -83,8 +86,8 @@ internal static class HeldProcess
     }
 
     /// <summary>
-    /// Waits for the signaled descendants to exit. The grant must be held until then, so that the next holder does not
-    /// overlap with them.
+    /// Waits until the descendants of the child process that received a stop signal have exited. The lock must be held
+    /// until then, so that they do not run concurrently with the next lock holder.
     /// </summary>
     private static void WaitForOthers(Signals signals, ProcessFamily family, CancellationToken lost)
     {
@@ -93,14 +96,14 @@ internal static class HeldProcess
         while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.LookInterval))
         {
             left = family.Living(left);
-            // They may have started other processes in the meantime.
+            // Search again, because the processes may have started new ones before they exited.
             if (left.Count == 0)
                 left = signals.FindLeft();
             // On a repeated signal, show the user which processes are still running.
             if (signals.Received > received && left.Count > 0)
             {
                 received = signals.Received;
-                Console.Error.WriteLine($"coordctl: waiting for these processes to exit before releasing: {string.Join(", ", left.Select(one => one.Id))}.");
+                Console.Error.WriteLine($"coordctl: waiting for these processes to exit before releasing the lock: {string.Join(", ", left.Select(one => one.Id))}.");
             }
         }
     }
@@ -151,7 +154,8 @@ internal static class HeldProcess
         }
         catch (Exception e) when (e is InvalidOperationException or Win32Exception or AggregateException)
         {
-            // The command or one of its children has already exited. The exit code reports the outcome.
+            // Killing fails if the process or one of its children has already exited. Report the error only if the
+            // process is still running.
             if (!process.HasExited)
                 Console.Error.WriteLine($"coordctl: failed to kill the command: {e.Message}");
         }

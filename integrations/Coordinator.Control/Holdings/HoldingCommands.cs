@@ -5,15 +5,17 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>The commands that show holders and waiters and that release grants.</summary>
+/// <summary>
+/// The commands that show who holds and who waits for locks and other resources, and the commands that release them.
+/// </summary>
 internal static class HoldingCommands
 {
-    private static readonly Option<HoldingKind?> Kind = new("--kind") { Description = "Applies only to this kind.", HelpName = "lock|semaphore|election|lease" };
+    private static readonly Option<HoldingKind?> Kind = new("--kind") { Description = "Applies only to this kind of resource.", HelpName = "lock|semaphore|election|lease" };
 
     public static Command Why()
     {
         Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
-        Command why = new("why", "Shows who holds a name, who is waiting for it, and what its holders are waiting for.") { name };
+        Command why = new("why", "Shows who holds a lock or other resource, who is waiting for it, and what its holders are waiting for.") { name };
         why.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -44,7 +46,7 @@ internal static class HoldingCommands
     public static Command Holders()
     {
         Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Shows only names that begin with this prefix." };
-        Command holders = new("holders", "Lists all names that are held or waited for.") { prefix, Kind };
+        Command holders = new("holders", "Lists all locks, semaphores, elections and leases that are held or waited for.") { prefix, Kind };
         holders.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -62,11 +64,11 @@ internal static class HoldingCommands
     }
 
     public static Command RequestRelease() => End(
-        "request-release", "Asks the holders of a name to release it. They can ignore the request.", isForced: false,
+        "request-release", "Asks the holders of a lock or other resource to release it. They can ignore the request.", isForced: false,
         (holdings, name, reason, token, cancelled) => holdings.RequestReleaseAsync(name, reason, token, cancelled));
 
     public static Command ForceRelease() => End(
-        "force-release", "Revokes a name from its holders. They may keep running, and only fencing tokens stop their writes.", isForced: true,
+        "force-release", "Takes a lock or other resource away from its holders. They may keep running, and only fencing tokens stop their writes.", isForced: true,
         (holdings, name, reason, token, cancelled) => holdings.ForceReleaseAsync(name, reason, token, cancelled));
 
     private static Command End(
@@ -74,7 +76,7 @@ internal static class HoldingCommands
     {
         Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
         Option<string> reason = new("--reason") { Description = "The reason, which is recorded and shown to the holders.", Required = true };
-        Option<long?> token = new("--token") { Description = "The fencing token of the grant to release. By default, all grants of the name are released.", HelpName = "number" };
+        Option<long?> token = new("--token") { Description = "The fencing token of the holder to release. By default, all holders of the resource are released.", HelpName = "number" };
         Command command = new(verb, description) { name, reason, token, Kind };
         command.SetAction(async (parsed, cancelled) =>
         {
@@ -93,14 +95,14 @@ internal static class HoldingCommands
     }
 
     /// <summary>
-    /// Finds the kind of the grant with this name, which must be unambiguous because a name can be both a lock and a
-    /// lease.
+    /// Finds which kind of resource with this name is held. The result must be unique, but a lock and a lease, for
+    /// example, can have the same name.
     /// </summary>
     /// <remarks>
-    /// A caller that can request a release can also see the grant. A caller that can force one may be unable to, and is
-    /// rejected until it specifies the kind.
+    /// A caller with permission to request a release can also see the resource. A caller with permission to force a
+    /// release may not be able to see it. In that case the lookup fails, and the caller must specify --kind.
     /// </remarks>
-    /// <returns>The kind, or null if the name is not held.</returns>
+    /// <returns>The kind, or null if no resource with this name is held.</returns>
     private static async Task<HoldingKind?> FindKindAsync(CoordinatorClient client, string name, bool isForced, CancellationToken cancelled)
     {
         List<HoldingKind> held = [];
@@ -113,7 +115,7 @@ internal static class HoldingCommands
         {
             held = await VisibleHoldings.ReadAsync<HoldingKind>(client, null, ReadAsync);
         }
-        return held.Count > 1 ? throw new ArgumentException("Several kinds of grant have this name. Choose one with --kind.")
+        return held.Count > 1 ? throw new ArgumentException("Several kinds of resource have this name. Choose one with --kind.")
             : held.Count == 1 ? held[0]
             : null;
 
@@ -122,7 +124,8 @@ internal static class HoldingCommands
     }
 
     /// <summary>
-    /// Returns the name and, transitively, the names that its holders wait for. Each name appears once.
+    /// Describes the resource with the given name and, transitively, the resources that its holders are waiting for.
+    /// Each resource appears once.
     /// </summary>
     private static async Task<List<HoldingDescription>> ChainAsync(ParseResult parsed, CoordinatorClient client, string name, CancellationToken cancelled)
     {
@@ -135,7 +138,8 @@ internal static class HoldingCommands
         {
             foreach (HolderDescription holder in chain[i].Holders.Where(holder => holder.SessionId > 0))
             {
-                // A caller that cannot see a session may still be allowed to see a name that the session waits for.
+                // Skip the holder only if its session is known not to be waiting. A caller that cannot see the session
+                // may still be allowed to see a resource that the session waits for.
                 if (await client.Sessions.DescribeAsync(holder.SessionId, group, cancelled) is { Waiting: 0 })
                     continue;
                 waitedFor ??= await WaitedFor.ReadAsync(client, await AccessCommands.GrantedPrefixesAsync(parsed, cancelled), cancelled);
@@ -145,7 +149,7 @@ internal static class HoldingCommands
             }
         }
         if (isMoreHidden)
-            await Console.Error.WriteLineAsync("coordctl: names that you are not allowed to see were omitted. A holder may be waiting for more.");
+            await Console.Error.WriteLineAsync("coordctl: resources that you are not allowed to see were omitted. A holder may be waiting for one of them.");
         return chain;
     }
 
@@ -197,7 +201,7 @@ internal static class HoldingCommands
             return [[description.Name, kind, "nobody", "", "", waiting]];
         return description.Holders.Select((holder, i) => (IReadOnlyList<string>)
         [
-            // Omit the session id when the session has a name. The "why" command shows both.
+            // Omit the session id if the session has descriptive metadata. The "why" command shows both.
             description.Name, kind, WhoOf(holder.SessionMetadata, holder.Label, holder.SessionMetadata.Length > 0 ? 0 : holder.SessionId), Durations.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
             i == 0 ? waiting : "",
         ]);

@@ -6,16 +6,16 @@ using Coordinator.Client;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The "lease" command, which holds a name without a running process. Any caller that knows the token can renew or
-/// release the lease.
+/// The "lease" command, which manages leases. A lease stays held for its time to live even if no process is running.
+/// Any caller that knows the lease's fencing token can renew or release it.
 /// </summary>
 internal static class LeaseCommands
 {
     private static readonly Argument<string> Name = new("name") { CompletionSources = { NameCompletion.Holdings } };
 
-    private static readonly Argument<long> Token = new("token") { Description = "The fencing token that acquire printed." };
+    private static readonly Argument<long> Token = new("token") { Description = "The fencing token that \"lease acquire\" printed." };
 
-    public static Command Build() => new("lease", "Holds a name for a limited time, without a running process.") { Acquire(), Renew(), Release() };
+    public static Command Build() => new("lease", "Manages leases, which stay held for a limited time without a running process.") { Acquire(), Renew(), Release() };
 
     private static Command Acquire()
     {

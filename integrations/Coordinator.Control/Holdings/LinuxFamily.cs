@@ -5,8 +5,8 @@ using Coordinator.Peers;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Tracks a command's descendants on Linux. This process becomes a subreaper, so orphaned descendants become its
-/// children and remain visible.
+/// Tracks the descendants of a child process on Linux. It makes coordctl a subreaper, so that orphaned descendants
+/// become children of coordctl and can still be found.
 /// </summary>
 internal sealed class LinuxFamily : UnixFamily
 {
@@ -19,8 +19,8 @@ internal sealed class LinuxFamily : UnixFamily
     private const int ForegroundField = 5;
     private const int StartField = 19;
 
-    // A process that became coordctl through exec, such as a shell, may already have children. They do not belong to
-    // the command.
+    // The children that coordctl had before it started the command. They exist if a shell replaced itself with coordctl
+    // through exec, and they do not belong to the command.
     private readonly HashSet<StartedProcess> _before;
 
     public LinuxFamily()

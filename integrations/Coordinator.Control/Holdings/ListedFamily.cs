@@ -4,8 +4,9 @@ using System.Globalization;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Tracks a command's descendants with ps, on macOS. Orphans become children of process 1 there. An orphan counts as a
-/// descendant if it is new and is in the process group of coordctl or of the command.
+/// Tracks the descendants of a child process on macOS by running ps. On macOS, orphaned processes become children of
+/// process 1. An orphan counts as a descendant if it started after tracking began and is in the process group of
+/// coordctl or of the child process.
 /// </summary>
 internal sealed class ListedFamily : UnixFamily
 {
@@ -18,7 +19,7 @@ internal sealed class ListedFamily : UnixFamily
 
     public ListedFamily() => _before = [.. List().Select(one => one.Process)];
 
-    /// <summary>Longer than the default, because each poll starts a process.</summary>
+    /// <summary>The polling interval. It is longer than the default, because each poll starts a ps process.</summary>
     public override TimeSpan LookInterval => TimeSpan.FromMilliseconds(200);
 
     public override IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes) =>

@@ -5,7 +5,10 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>The "lock" and "elect" commands, which run a command while a grant is held.</summary>
+/// <summary>
+/// The "lock" and "elect" commands, which run a child process while coordctl holds a lock or the leadership of an
+/// election.
+/// </summary>
 internal static class LockAndElectCommands
 {
     public const string NameVariable = "COORDINATOR_NAME";
@@ -52,7 +55,7 @@ internal static class LockAndElectCommands
         return command;
     }
 
-    /// <summary>Acquires the grant and runs the command.</summary>
+    /// <summary>Acquires the lock, semaphore or leadership, and then runs the child process.</summary>
     /// <param name="usualWait">The wait time if --wait is omitted, or null to wait without limit.</param>
     private static async Task<int> RunAsync(
         ParseResult parsed, Held held, Signals signals, Func<CoordinatorClient, AcquireOptions, Task<HoldingHandle>> acquire, TimeSpan? usualWait = null)
@@ -71,7 +74,9 @@ internal static class LockAndElectCommands
     public static Task TellLostAsync(LossReason why) =>
         Console.Error.WriteLineAsync($"coordctl: the lock or leadership was lost, so the command was killed. {why.Text}".TrimEnd());
 
-    /// <summary>Returns the environment variables for the command.</summary>
+    /// <summary>
+    /// Returns the environment variables that pass the lock name and fencing token to the child process.
+    /// </summary>
     public static Dictionary<string, string> VariablesOf(HoldingHandle handle) => new()
     {
         [NameVariable] = handle.Name,
@@ -79,8 +84,11 @@ internal static class LockAndElectCommands
         [FencingFloorVariable] = handle.Floor.ToString(CultureInfo.InvariantCulture),
     };
 
-    /// <summary>Acquires the grant, and retries while the cluster is unavailable until the wait time is over.</summary>
-    /// <param name="acquire">Receives the remaining wait time.</param>
+    /// <summary>
+    /// Acquires the lock, semaphore or leadership, and retries while the cluster is unavailable until the wait time is
+    /// over.
+    /// </summary>
+    /// <param name="acquire">Makes one attempt. It receives the remaining wait time.</param>
     private static async Task<HoldingHandle> AcquireAsync(TimeSpan? wait, Func<TimeSpan, Task<HoldingHandle>> acquire)
     {
         long begun = Stopwatch.GetTimestamp();
@@ -98,10 +106,10 @@ internal static class LockAndElectCommands
         }
     }
 
-    /// <summary>The arguments and options that both commands share.</summary>
+    /// <summary>The arguments and options that the "lock" and "elect" commands share.</summary>
     private sealed class Held
     {
-        public Argument<string> Name { get; } = new("name") { Description = "The name to acquire." };
+        public Argument<string> Name { get; } = new("name") { Description = "The name of the lock, semaphore or election." };
 
         public Argument<string[]> CommandLine { get; } = new("command")
         {
@@ -109,16 +117,17 @@ internal static class LockAndElectCommands
             Arity = ArgumentArity.OneOrMore,
         };
 
-        public Option<TimeSpan?> Wait { get; } = Durations.Option("--wait", "How long to wait for the name. 0 tries once. By default, there is no limit.");
+        public Option<TimeSpan?> Wait { get; } = Durations.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
 
-        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl", "How long the name stays held if this machine loses its connection. The default is 10 seconds.");
+        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl", "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds.");
 
         public Option<string> Label { get; } = new("--label") { Description = "A label that waiting clients see. The default is the command's name.", DefaultValueFactory = _ => "" };
 
         public AcquireOptions OptionsOf(ParseResult parsed, TimeSpan wait) => new()
         {
             Wait = wait,
-            // Omit the arguments. They may contain secrets, and every caller that can see the holder can see the label.
+            // The default label omits the command's arguments. They may contain secrets, and the label is visible to
+            // every caller that can see the lock's holder.
             Label = parsed.GetValue(Label) is { Length: > 0 } label ? label : Path.GetFileName(parsed.GetRequiredValue(CommandLine)[0]),
         };
     }

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Control;
 
-/// <summary>Determines why a grant was lost by observing the client's log, whose event ids are stable.</summary>
+/// <summary>
+/// Determines why a lock or leadership was lost. It acts as the client's logger and recognizes the relevant messages by
+/// their stable event ids.
+/// </summary>
 internal sealed class LossReason : ILoggerFactory, ILogger
 {
     private const int Connected = 4000;
@@ -14,8 +17,8 @@ internal sealed class LossReason : ILoggerFactory, ILogger
     private volatile string? _loss;
 
     /// <summary>
-    /// The first connection error if the cluster became unreachable, otherwise the logged loss. Empty if the reason is
-    /// unknown.
+    /// The reason for the loss. This is the first connection error if the cluster became unreachable, and otherwise the
+    /// client's log message about the loss. Empty if the reason is unknown.
     /// </summary>
     public string Text => _trouble ?? _loss ?? "";
 

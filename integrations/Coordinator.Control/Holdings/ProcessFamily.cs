@@ -1,8 +1,9 @@
 namespace Coordinator.Control;
 
 /// <summary>
-/// The descendants of a command, excluding the command itself, which may have exited. A process that starts its own
-/// session, or leaves the job on Windows, is meant to keep running and is excluded with its descendants.
+/// Tracks the descendants of the child process that coordctl runs. The child process itself is not included and may
+/// have exited. A process that starts its own Unix session, or leaves the Windows job object, is meant to keep running.
+/// Such a process and its descendants are not tracked.
 /// </summary>
 internal abstract class ProcessFamily : IDisposable
 {
@@ -28,8 +29,10 @@ internal abstract class ProcessFamily : IDisposable
             : new ListedFamily();
     }
 
-    /// <summary>Returns the command's running descendants.</summary>
-    /// <param name="known">Descendants that were found earlier, whose ancestry may no longer be visible.</param>
+    /// <summary>Returns the running descendants of the child process.</summary>
+    /// <param name="known">
+    /// Descendants that were found earlier. They are included even if their parents have since exited.
+    /// </param>
     public abstract IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known);
 
     public abstract IReadOnlyList<StartedProcess> Living(IReadOnlyCollection<StartedProcess> processes);
@@ -49,7 +52,9 @@ internal abstract class ProcessFamily : IDisposable
     public abstract void Send(int process, int signal);
 
     /// <summary>Reaps orphaned descendants that have exited, so that they do not remain as zombies.</summary>
-    /// <param name="command">The command's process, which is skipped because its exit code is still needed.</param>
+    /// <param name="command">
+    /// The id of the child process. It is not reaped, because its exit code is still needed.
+    /// </param>
     public virtual void Reap(int command)
     {
     }

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Coordinator.Control;
 
-/// <summary>Finds descendants by the parents, process groups and sessions that the system lists.</summary>
+/// <summary>
+/// Finds the descendants of a child process on Unix, using the parent ids, process groups and sessions in the system's
+/// process list.
+/// </summary>
 internal abstract class UnixFamily : ProcessFamily
 {
     public sealed override IReadOnlyList<StartedProcess> StartedBy(int command, IReadOnlyCollection<StartedProcess> known)
@@ -19,7 +22,8 @@ internal abstract class UnixFamily : ProcessFamily
         }
         return [.. found.Where(one => !one.HasEnded).Select(one => one.Process)];
 
-        // The command may have started its own session.
+        // A descendant must be in coordctl's Unix session or, if the child process started its own session, in that
+        // session.
         bool IsOfThem(ListedProcess one) => one.Process.Id != command && SessionOf(one.Process.Id) is var its && (its == session || its == command);
     }
 

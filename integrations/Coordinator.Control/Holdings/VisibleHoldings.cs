@@ -3,13 +3,16 @@ using HoldingKind = Coordinator.Contracts.HoldingKind;
 
 namespace Coordinator.Control;
 
-/// <summary>Reads grants of several kinds, limited to those that the caller is allowed to see.</summary>
+/// <summary>
+/// Reads locks, semaphores, elections and leases, and skips the kinds that the caller is not allowed to see.
+/// </summary>
 internal static class VisibleHoldings
 {
     private static readonly HoldingKind[] Kinds = [HoldingKind.Lock, HoldingKind.Semaphore, HoldingKind.Election, HoldingKind.Lease];
 
     /// <summary>
-    /// Reads each kind in turn. Kinds that the caller is not allowed to see are skipped and listed on standard error.
+    /// Reads each kind of resource, one after another. Kinds that the caller is not allowed to see are skipped and
+    /// listed on standard error.
     /// </summary>
     /// <param name="kind">A single kind, or null for all kinds.</param>
     /// <exception cref="CoordinatorException">The caller is not allowed to see any of the kinds.</exception>

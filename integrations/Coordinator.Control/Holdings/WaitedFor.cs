@@ -2,7 +2,9 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>The names that each session waits for, limited to those that the caller is allowed to see.</summary>
+/// <summary>
+/// The locks and other resources that each session waits for, limited to those that the caller is allowed to see.
+/// </summary>
 internal sealed class WaitedFor
 {
     // Session ids are unique only within a group.
@@ -14,12 +16,16 @@ internal sealed class WaitedFor
         IsAll = isAll;
     }
 
-    /// <summary>False if there may be more waits that the caller is not allowed to see.</summary>
+    /// <summary>
+    /// Whether the list is complete. False if sessions may also wait for resources that the caller is not allowed to
+    /// see.
+    /// </summary>
     public bool IsAll { get; }
 
-    /// <summary>Reads the waits.</summary>
+    /// <summary>Reads which resources the sessions wait for.</summary>
     /// <param name="prefixes">
-    /// The prefixes for which the caller has permissions, wider prefixes first. An empty string stands for all names.
+    /// The name prefixes for which the caller has permissions. A prefix must come before the longer prefixes that it
+    /// contains. An empty string stands for all names.
     /// </param>
     public static async Task<WaitedFor> ReadAsync(CoordinatorClient client, IReadOnlyList<string> prefixes, CancellationToken cancelled)
     {
@@ -44,8 +50,8 @@ internal sealed class WaitedFor
                 }
                 catch (CoordinatorException e) when (VisibleHoldings.IsHidden(e))
                 {
-                    // The permission may cover only other kinds or configuration keys. IsAll reports that the result is
-                    // incomplete.
+                    // Skip this prefix. The caller's permission for it may cover only other kinds of resource or
+                    // configuration keys. IsAll then reports that the result is incomplete.
                 }
             }
             isAll &= read.Contains("");

@@ -18,7 +18,8 @@ internal sealed class WindowsFamily : ProcessFamily
     private const int MoreData = 234;
 
     /// <summary>
-    /// The size of the list's header, which holds the number of assigned processes and the number of listed processes.
+    /// The size of the header of JOBOBJECT_BASIC_PROCESS_ID_LIST, which holds the number of assigned processes and the
+    /// number of listed processes.
     /// </summary>
     private const int ListHeader = 8;
 
@@ -66,8 +67,8 @@ internal sealed class WindowsFamily : ProcessFamily
     }
 
     /// <summary>
-    /// Lists the job's processes. Start times are unnecessary, because a process in the job that reuses an id is a
-    /// descendant too.
+    /// Lists the processes in the Windows job object. Start times are not needed to detect reused process ids, because
+    /// every process in the job object is a descendant.
     /// </summary>
     private IEnumerable<StartedProcess> Members()
     {
@@ -105,7 +106,7 @@ internal sealed class WindowsFamily : ProcessFamily
     [DefaultDllImportSearchPaths(DllImportSearchPath.System32)]
     private static extern bool QueryInformationJobObject(SafeWaitHandle job, int kind, [Out] byte[] list, int length, nint returned);
 
-    /// <summary>JOBOBJECT_EXTENDED_LIMIT_INFORMATION.</summary>
+    /// <summary>The Windows structure JOBOBJECT_EXTENDED_LIMIT_INFORMATION.</summary>
     [StructLayout(LayoutKind.Sequential)]
     private struct JobLimits
     {

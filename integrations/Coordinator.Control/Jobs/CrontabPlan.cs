@@ -3,15 +3,19 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>
-/// A pure function that decides the next step of a crontab invocation from the job's state in the cluster.
+/// Decides what "coordctl job run" does next when cron has started it, based on the job's state in the cluster. The
+/// decision has no side effects.
 /// </summary>
 internal static class CrontabPlan
 {
-    /// <summary>Limits restarts, so that a run that crashes its machine does not crash every machine in turn.</summary>
+    /// <summary>
+    /// The number of times that a run can be lost before it is no longer restarted. The limit keeps a run that crashes
+    /// its machine from crashing every machine in turn.
+    /// </summary>
     public const int LossesMax = 3;
 
-    /// <summary>Returns the next step.</summary>
-    /// <param name="dueUnixMs">The due time of the run that this invocation was started for.</param>
+    /// <summary>Returns the next step for this invocation of coordctl.</summary>
+    /// <param name="dueUnixMs">The due time of the job run that this invocation was started for.</param>
     /// <param name="stays">Whether the invocation waits for the outcome of a run on another machine.</param>
     public static CrontabStep Next(JobInfo job, long dueUnixMs, bool stays)
     {
@@ -20,8 +24,9 @@ internal static class CrontabPlan
             return new CrontabStep.End("The job is paused. Run \"coordctl job resume\" to resume it.");
         if (job.Run is { } run)
         {
-            // This machine's clock is ahead. Wait until the due time, because the current run may have ended by then
-            // and no other machine may invoke the job again.
+            // If the due time is still in the future by the cluster's clock, this machine's clock is ahead. Wait until
+            // the due time instead of giving up, because the current run may end by then and cron on the other machines
+            // may not start the job again.
             long untilDueMs = dueUnixMs - (run.StartedUnixMs + run.StartedAgoUs / 1000);
             if (untilDueMs > 0)
                 return new CrontabStep.Wait(TimeSpan.FromMilliseconds(untilDueMs));
@@ -57,15 +62,15 @@ internal static class CrontabPlan
 
 internal abstract record CrontabStep
 {
-    /// <summary>Start the run.</summary>
-    /// <param name="Failures">The number of failed earlier attempts.</param>
+    /// <summary>Start the job run on this machine.</summary>
+    /// <param name="Failures">The number of earlier attempts that failed.</param>
     public sealed record Start(long DueUnixMs, int Attempt, int Failures) : CrontabStep;
 
-    /// <summary>Wait and check again.</summary>
+    /// <summary>Wait, and then check the job's state again.</summary>
     /// <param name="Time">The time until the next step is possible, or null if it is unknown.</param>
     public sealed record Wait(TimeSpan? Time) : CrontabStep;
 
-    /// <summary>End the invocation.</summary>
+    /// <summary>Exit without starting a run.</summary>
     /// <param name="Reason">A human-readable explanation, such as which instance ran the job.</param>
     public sealed record End(string Reason) : CrontabStep
     {

@@ -5,15 +5,15 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Handles one crontab invocation of a job, which other machines may invoke too. The run starts here if it is due and
-/// no other machine has started it.
+/// Handles one invocation of a scheduled job by cron. Cron may invoke the same job on other machines at the same time.
+/// The job runs on this machine if a run is due and no other machine has started it.
 /// </summary>
 /// <remarks>
-/// This machine's clock selects the run, and the cluster's clock decides when it can start. Invocations that select the
-/// same scheduled time are a single run.
+/// This machine's clock determines which scheduled time the invocation is for, and the cluster's clock determines when
+/// that run can start. All invocations for the same scheduled time result in a single run.
 /// </remarks>
 /// <param name="time">This machine's clock.</param>
-/// <param name="execute">Runs the command and returns its result.</param>
+/// <param name="execute">Runs the job's command and returns its result.</param>
 /// <param name="tell">Prints a message for the user.</param>
 internal sealed class CrontabRun(
     CoordinatorClient client, string name, JobSchedule schedule, CrontabOptions options, TimeProvider time,
@@ -21,7 +21,10 @@ internal sealed class CrontabRun(
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>More than the clocks should ever differ.</summary>
+    /// <summary>
+    /// How long to wait for a run to become due by the cluster's clock before warning that this machine's clock is
+    /// ahead. Synchronized clocks never differ this much.
+    /// </summary>
     private static readonly TimeSpan EarlyMax = TimeSpan.FromMinutes(3);
 
     private static readonly TimeSpan PatienceMax = TimeSpan.FromDays(30);
@@ -30,8 +33,8 @@ internal sealed class CrontabRun(
     private string? _trouble;
     private bool _isToldEarly;
 
-    /// <summary>Runs the job if it is this machine's turn.</summary>
-    /// <returns>The exit code.</returns>
+    /// <summary>Runs the job's command on this machine, unless another machine starts the run first.</summary>
+    /// <returns>The exit code for coordctl.</returns>
     public async Task<int> RunAsync(CancellationToken stopping)
     {
         DateTimeOffset due = schedule.UpTo(_began) ?? throw new ArgumentException($"The schedule \"{schedule.Text}\" has not been due yet.");
@@ -66,7 +69,8 @@ internal sealed class CrontabRun(
                 }
             }
         }
-        // The command has already run, so return its exit code regardless of what prevented the retry.
+        // The job's command has already run once, so return that attempt's exit code if an error or a signal prevents
+        // the retry.
         catch (Exception e) when (code is not null && e is OperationCanceledException or CoordinatorException or TimeoutException)
         {
             tell($"{name}: the run will not be retried on this machine. {(e is OperationCanceledException ? "The wait was interrupted by a signal." : e.Message)}");
@@ -75,10 +79,10 @@ internal sealed class CrontabRun(
     }
 
     /// <summary>
-    /// Reports the result and waits until the cluster has recorded it or the next run is due. Exiting earlier would
-    /// close the session, and the run would count as lost.
+    /// Reports the run's result, and waits until the cluster has recorded the result or the next run is due. Exiting
+    /// earlier would close the session, and the cluster would count the run as lost.
     /// </summary>
-    /// <param name="result">The result, or null if nothing was run.</param>
+    /// <param name="result">The result, or null if the command was not run.</param>
     private async Task EndAsync(JobRun run, RunResult? result, DateTimeOffset? next, CancellationToken stopping)
     {
         if (result is null)
@@ -94,7 +98,7 @@ internal sealed class CrontabRun(
         Task told = run.ToldAsync(patience.Token);
         await told.WaitAsync(LookInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!told.IsCompleted)
-            tell($"{name}: the cluster has not recorded the run's result yet. Waiting for it to become available.");
+            tell($"{name}: the cluster has not recorded the run's result yet. Waiting for the cluster to become available.");
         await told.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (told.IsCanceled)
             tell($"{name}: the run's result could not be reported to the cluster, so the run counts as lost.");
@@ -180,8 +184,8 @@ internal sealed class CrontabRun(
         {
             due = await TryAsync<long?>(next, async () =>
             {
-                // Check first. An earlier request may have succeeded without a response, and another machine may have
-                // started the run since.
+                // Check for an existing manual run first. An earlier run-now request may have succeeded although its
+                // response was lost, and another machine may have started that run since.
                 JobInfo job = await ReadAsync(next, stopping);
                 if (job.Pending is { AskedFor: true } pending)
                     return pending.DueUnixMs;
@@ -198,7 +202,8 @@ internal sealed class CrontabRun(
         await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw Refusal.Of(ErrorCode.JobNotFound, "");
 
     /// <summary>
-    /// Waits when the job has no run but its lock is unavailable, which happens if the last holder has just died.
+    /// Waits briefly after the job's lock could not be acquired, for example because its last holder has just died.
+    /// Throws if another client holds the lock for something other than a job run.
     /// </summary>
     private async Task WaitForLockAsync(CancellationToken stopping)
     {
@@ -209,7 +214,8 @@ internal sealed class CrontabRun(
     }
 
     /// <summary>
-    /// Retries while the cluster is unavailable, until the next run is due and a new invocation takes over.
+    /// Retries a request while the cluster is unavailable. Retrying stops when the job's next run is due, because cron
+    /// then starts a new invocation.
     /// </summary>
     private async Task<T> TryAsync<T>(DateTimeOffset? next, Func<Task<T>> ask, CancellationToken stopping)
     {
@@ -231,16 +237,21 @@ internal sealed class CrontabRun(
     }
 }
 
-/// <summary>The options of a crontab invocation.</summary>
-/// <param name="IsAgainIfLost">Whether a waiting machine restarts the run if its machine dies.</param>
-/// <param name="Restore">Whether this schedule overrides the schedule that replaced it.</param>
-/// <param name="Now">Whether to run once now, outside the schedule.</param>
+/// <summary>The options of "coordctl job run".</summary>
+/// <param name="IsAgainIfLost">Whether another machine restarts the run if the machine that runs it dies.</param>
+/// <param name="Restore">
+/// Whether to restore this invocation's schedule if a different schedule has replaced it in the cluster.
+/// </param>
+/// <param name="Now">Whether to run the job once now, outside the schedule.</param>
 /// <param name="IsVerbose">
-/// Whether to explain why nothing runs here. Cron would mail that output from all machines but one.
+/// Whether to print why the job does not run on this machine. It is off by default, because cron would mail that output
+/// from every machine that does not run the job.
 /// </param>
 internal sealed record CrontabOptions(bool IsAgainIfLost = false, bool Restore = false, bool Now = false, bool IsVerbose = false);
 
-/// <summary>The result of one attempt.</summary>
+/// <summary>The result of one attempt to run a job's command.</summary>
 /// <param name="Code">The command's exit code.</param>
-/// <param name="Result">The outcome, or null if nothing was run and another machine can take the run.</param>
+/// <param name="Result">
+/// The outcome to report to the cluster, or null if the command was not run and another machine can take over the run.
+/// </param>
 internal sealed record CrontabResult(int Code, RunResult? Result);

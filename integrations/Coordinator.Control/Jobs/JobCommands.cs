@@ -11,7 +11,7 @@ internal static class JobCommands
     public static Command List()
     {
         Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Shows only names that begin with this prefix." };
-        Option<bool> all = new("--all") { Description = "Also shows jobs that no instance registers anymore." };
+        Option<bool> all = new("--all") { Description = "Also shows jobs that are no longer registered by any application instance." };
         Command jobs = new("jobs", "Lists scheduled jobs, with each job's next run and last result.") { prefix, all };
         jobs.SetAction(async (parsed, cancelled) =>
         {
@@ -33,7 +33,7 @@ internal static class JobCommands
         RunNow(),
         Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.", (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
         Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.", (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
-        Change("remove", "Removes the job and its run history, if no instance registers it anymore.", (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
+        Change("remove", "Removes the job and its run history. Fails if an application instance still registers the job.", (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
     };
 
     private static Command Show()

@@ -5,8 +5,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>Runs one attempt of a job's command and determines the result to report to the cluster.</summary>
-/// <param name="isAgainIfLost">Whether another machine restarts the run if this machine is lost or shuts down.</param>
-/// <param name="killDelay">The delay between the stop signal at the time limit and killing the command.</param>
+/// <param name="isAgainIfLost">Whether another machine restarts the run if this machine dies or shuts down.</param>
+/// <param name="killDelay">
+/// How long the command has to exit after it exceeds its time limit and receives SIGTERM. It is killed after that.
+/// </param>
 internal sealed class JobProcess(
     IReadOnlyList<string> command, Signals signals, LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
 {
@@ -53,7 +55,8 @@ internal sealed class JobProcess(
     }
 
     /// <summary>
-    /// Returns a failure code. A command that was stopped did not finish its work, even if it exited with 0.
+    /// Returns the exit code for a failed attempt, which is never 0. A command that was stopped did not finish its
+    /// work, even if it exited with 0.
     /// </summary>
     private static int FailureOf(int code) => code == ExitCode.Done ? ExitCode.NotAcquired : code;
 }

@@ -5,7 +5,8 @@ using Coordinator.Hosting.Planning;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The "job run" command, which is listed in the crontabs of several machines and runs on one of them.
+/// The "job run" command. The same command line is added to the crontabs of several machines, and each scheduled run
+/// executes on only one of them.
 /// </summary>
 internal static class JobRunCommand
 {

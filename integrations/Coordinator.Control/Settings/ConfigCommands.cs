@@ -67,7 +67,8 @@ internal static class ConfigCommands
             }
             await using Stream output = Console.OpenStandardOutput();
             await output.WriteAsync(entry.Value, cancelled);
-            // In a terminal, end the line before the next prompt. Redirected output contains only the value.
+            // In a terminal, add a line break so that the shell prompt starts on a new line. Redirected output contains
+            // only the value.
             if (!Console.IsOutputRedirected)
                 Console.WriteLine();
             return ExitCode.Done;

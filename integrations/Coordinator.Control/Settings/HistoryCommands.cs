@@ -140,7 +140,8 @@ internal static class HistoryCommands
                 if (from > 1 && await configuration.GetAsync(key, new ReadOptions { Revision = from - 1 }, cancelled) is { } oldest)
                 {
                     changes.Add(new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
-                    // The key has not changed since. A watch would report that only after a delay.
+                    // Return early if the key has not changed since the oldest retained revision. A watch would report
+                    // that only after a delay.
                     if ((await configuration.GetAsync(key, cancellationToken: cancelled))?.ModifyRevision == oldest.ModifyRevision)
                         return changes;
                 }
@@ -158,14 +159,17 @@ internal static class HistoryCommands
             {
                 changes.Clear();
                 now = await NowAsync(configuration, key, cancelled);
-                // Concurrent writes keep advancing the oldest revision. Start later on each retry, because a later
-                // revision stays readable longer.
+                // The history was compacted during the read, and concurrent writes keep advancing the oldest retained
+                // revision. Start at a later revision on each retry, because a later revision stays readable longer.
                 from = e.CompactedRevision + 1 + (tries == 0 ? 0 : Math.Max(0, now - e.CompactedRevision) >> (TriesMax - tries));
             }
         }
     }
 
-    /// <summary>Returns the group's current revision from the first progress event of a watch.</summary>
+    /// <summary>
+    /// Returns the current configuration revision of the key's Raft group. The revision is taken from the first
+    /// progress event of a watch.
+    /// </summary>
     private static async Task<long> NowAsync(CoordinatorConfiguration configuration, string key, CancellationToken cancelled) =>
         (await configuration.WatchAsync(key, new WatchOptions { ReportProgress = true }, cancelled).FirstAsync(cancelled)).Revision;
 

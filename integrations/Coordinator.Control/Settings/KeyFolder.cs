@@ -23,7 +23,8 @@ internal static class KeyFolder
             ConfigSnapshot found = await configuration.SnapshotAsync(name, options, cancelled);
             return found with { Entries = [.. found.Entries.Where(entry => Holds(name, entry.Key))] };
         }
-        // "shop:a" is in a different group than "shop/a", and revisions are specific to a group.
+        // In a cluster with several Raft groups, keys such as "shop:a" and "shop/a" can be in different groups, whose
+        // revisions are unrelated. Fall back to reading only the key itself and the keys under "shop/".
         catch (CoordinatorException e) when (e.Code == ErrorCode.SpansGroups && !IsPrefix(name))
         {
             ConfigSnapshot below = await configuration.SnapshotAsync($"{name}/", options, cancelled);
@@ -31,8 +32,8 @@ internal static class KeyFolder
         }
     }
 
-    /// <summary>Rolls the keys back.</summary>
-    /// <returns>The resulting revision, or null if no matching key exists now or existed then.</returns>
+    /// <summary>Restores the keys that the name selects to their values at the given revision.</summary>
+    /// <returns>The resulting revision, or null if no matching key exists now or existed at that revision.</returns>
     public static async Task<long?> RollBackAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
     {
         if (IsPrefix(name))
@@ -42,8 +43,8 @@ internal static class KeyFolder
         if (keys.Length == 0)
             return null;
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
-        // Roll back each prefix too. That covers changes that did not fit in the transaction, and restores which keys
-        // take effect as settings.
+        // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
+        // It also restores which keys take effect as settings.
         foreach (string below in Separators.Select(separator => name + separator).Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
             made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
         return made;
@@ -55,12 +56,14 @@ internal static class KeyFolder
     private static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
 
     /// <summary>
-    /// Rolls back all keys in one transaction if they fit, and otherwise only the key with the exact name.
+    /// Rolls back all changed keys in one transaction. If they do not fit in one transaction, only the key that equals
+    /// <paramref name="name"/> is rolled back.
     /// </summary>
     private static async Task<long> RollBackAtOnceAsync(
         CoordinatorConfiguration configuration, string name, ConfigSnapshot then, ConfigSnapshot now, CancellationToken cancelled)
     {
-        // As in a prefix rollback, keys that are bound to a session are neither changed nor restored.
+        // Keys that are bound to a session are neither changed nor restored. The server's rollback of a prefix skips
+        // them too.
         Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
         Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
         (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed =
@@ -68,7 +71,8 @@ internal static class KeyFolder
             .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
                 .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
         ];
-        // Each key needs one condition and one step.
+        // Each key counts twice toward the transaction's operation limit, once for its condition and once for its
+        // write.
         if (changed.Length * 2 > Limits.TransactionOperationsMax || changed.Sum(pair => pair.Then?.Value.Length ?? 0) > Limits.ValueBytesMax)
             changed = [.. changed.Where(pair => pair.Key == name)];
         if (changed.Length == 0)

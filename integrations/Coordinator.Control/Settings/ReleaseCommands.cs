@@ -5,8 +5,8 @@ using Coordinator.Configuration;
 namespace Coordinator.Control;
 
 /// <summary>
-/// The commands for rollouts, which application instances validate before they take effect: "config release",
-/// "publish", "drop", "releases" and "instances".
+/// The commands for rolling out settings changes: "config release", "publish", "drop", "releases" and "instances".
+/// Application instances validate a rollout before it takes effect.
 /// </summary>
 internal static class ReleaseCommands
 {
@@ -162,8 +162,8 @@ internal static class ReleaseCommands
     }
 
     /// <summary>
-    /// Warns if no instance has the label. It is not an error, because the label may belong to an instance that is
-    /// about to start.
+    /// Warns if no running application instance has the label that the rollout targets. This is not an error, because
+    /// the label may belong to an instance that is about to start.
     /// </summary>
     private static async Task WarnOfUnusedLabelAsync(CoordinatorClient client, string prefix, string label, CancellationToken cancelled)
     {

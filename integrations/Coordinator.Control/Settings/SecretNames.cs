@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Recognizes keys whose values are hidden in listings, which can end up in build logs or screenshots. "config get" and
-/// --json still print the values.
+/// Recognizes keys whose names suggest a secret, such as "password" or "token". Their values are hidden in listings,
+/// because listings can end up in build logs or screenshots. "config get" and --json still print the values.
 /// </summary>
 internal static partial class SecretNames
 {

@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>A change of a key, as it is printed.</summary>
+/// <summary>A change of a configuration key, in the form that coordctl prints.</summary>
 internal sealed record ShownChange(ConfigChangeKind Kind, string Key, ShownEntry? Before, ShownEntry? Now, long? Revision, DateTimeOffset? At = null)
 {
     public static ShownChange Of(ConfigChange change, ConfigUpdate update) => new(

@@ -67,13 +67,14 @@ internal static class TransferCommands
                 await Console.Error.WriteLineAsync($"coordctl: omitted: {Output.Printable(problem)}");
             if (settings.Count == 0 && leftOut.Count == 0)
                 await Console.Error.WriteLineAsync($"coordctl: there are no settings under {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
-            // Signal an incomplete export, because importing it with --delete would delete the omitted keys.
+            // Report an incomplete export with its own exit code, because importing that file with --delete would
+            // delete the omitted keys.
             int code = leftOut.Count == 0 ? ExitCode.Done : ExitCode.Incomplete;
             byte[] text = Encoding.UTF8.GetBytes(SettingsFile.Format(settings, parsed.GetValue(format)));
             if (parsed.GetValue(file) is { } path)
             {
                 FileStreamOptions options = new() { Mode = FileMode.Create, Access = FileAccess.Write };
-                // Settings often contain secrets.
+                // Make the file readable only by the current user, because settings often contain secrets.
                 if (!OperatingSystem.IsWindows())
                     options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
                 await using FileStream written = new(path, options);
@@ -97,17 +98,18 @@ internal static class TransferCommands
                 throw new FormatException($"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
             IReadOnlyList<Setting> read = SettingsFile.Parse(
                 InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
-            // Reject an empty name segment now. After merging, it would go unnoticed and collapse its sibling settings
-            // into one.
+            // Reject a setting name with an empty segment before merging the files. After the merge, the empty segment
+            // could no longer be detected, and it would collapse the sibling settings into one.
             if (read.FirstOrDefault(one => one.Path.Split([":", "/", "__"], StringSplitOptions.None).Contains("")) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (files.Length == 1)
                 return read;
-            // The name must not end with the file name, because its extension selects the parser.
+            // The description passed here must not end with the file name, because SettingsFile.Parse selects the
+            // parser by the extension at the end of the description.
             settings.AddRange(AsJson(read, $"{file} converted to JSON"));
         }
-        // Merge the files through JSON, because one file may contain a whole object or list that another overrides in
-        // part.
+        // Merge the files by converting them to JSON and back, because a later file may override only part of an object
+        // or list that an earlier file defines.
         return AsJson(settings, "The merged content of the files");
     }
 

@@ -3,7 +3,10 @@ using Medallion.Threading;
 
 namespace Coordinator.DistributedLock;
 
-/// <summary>A lock that is held in two systems. It is lost as soon as either system loses it.</summary>
+/// <summary>
+/// The handle of a lock that is held in both Coordinator and a previous lock provider during a migration. The lock is
+/// lost as soon as either provider loses it.
+/// </summary>
 internal sealed class BothHandles(IDistributedSynchronizationHandle before, IDistributedSynchronizationHandle now) : IDistributedSynchronizationHandle, IOwner
 {
     private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(before.HandleLostToken, now.HandleLostToken);

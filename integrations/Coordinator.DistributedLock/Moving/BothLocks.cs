@@ -4,8 +4,8 @@ using Medallion.Threading;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// The same lock in two systems. The previous system's lock is always acquired first, so that processes that acquire
-/// both cannot deadlock.
+/// A lock that is acquired in both Coordinator and a previous lock provider during a migration. The previous provider's
+/// lock is always acquired first, so that processes that acquire both cannot deadlock.
 /// </summary>
 internal sealed class BothLocks(IDistributedLock before, IDistributedLock now) : IDistributedLock
 {
@@ -77,7 +77,10 @@ internal sealed class BothLocks(IDistributedLock before, IDistributedLock now) :
         }
     }
 
-    /// <summary>Returns the remaining time of the timeout that both acquires share.</summary>
+    /// <summary>
+    /// Returns the part of the caller's timeout that remains for the second lock after the first lock has been
+    /// acquired.
+    /// </summary>
     private static TimeSpan? Left(TimeSpan? timeout, long begun)
     {
         if (timeout is not { } whole || whole == Timeout.InfiniteTimeSpan)

@@ -3,7 +3,8 @@ using Medallion.Threading;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// Acquires each lock in both systems during a migration, while some processes still use only the previous system.
+/// Acquires each lock in both Coordinator and a previous lock provider, for a migration during which some processes
+/// still use only the previous provider.
 /// </summary>
 internal sealed class MovingLockProvider(IDistributedLockProvider before, IDistributedLockProvider now) : IDistributedLockProvider
 {

@@ -53,8 +53,8 @@ public static class CoordinatorHealthChecksBuilderExtensions
                 HealthStatus.Unhealthy, [LiveTag]));
     }
     /// <summary>
-    /// Adds a health check with <see cref="JobsTag"/> that verifies that each of the application's scheduled jobs has
-    /// succeeded in time on any instance.
+    /// Adds a health check that is tagged with <see cref="JobsTag"/>. It verifies that each of the application's
+    /// scheduled jobs has succeeded in time, regardless of which instance ran it.
     /// </summary>
     /// <remarks>Paused jobs are ignored. See <see cref="ScheduledJobOptions.SucceedsWithin"/>.</remarks>
     /// <param name="builder">The health checks builder.</param>

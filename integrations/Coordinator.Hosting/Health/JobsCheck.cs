@@ -2,7 +2,10 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Checks that the jobs that this instance registers succeed in time on any instance.</summary>
+/// <summary>
+/// A health check that verifies that each job registered by this instance has succeeded in time, regardless of which
+/// instance ran it.
+/// </summary>
 internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

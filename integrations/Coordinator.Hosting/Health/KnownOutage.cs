@@ -1,7 +1,8 @@
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Signals an outage that a cluster running inside the application has detected itself. This class is thread-safe.
+/// Notifies the readiness check of an outage that Coordinator has detected while it is hosted inside the application's
+/// own process. This class is thread-safe.
 /// </summary>
 internal sealed class KnownOutage
 {

@@ -5,13 +5,14 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Checks that the process does not need a restart, which means that its client is running and its leader services stop
-/// when they are canceled.
+/// The liveness check. It reports that the process needs a restart if the Coordinator client has stopped, or if a
+/// leader service keeps running after it was canceled.
 /// </summary>
 internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderState> leaders, CoordinatorHealthOptions options) : IHealthCheck
 {
-    // A stopped client fails immediately. Liveness probes typically time out after a second and then restart the
-    // process, so an unavailable cluster must not delay the result.
+    // This timeout is short because the read only has to detect a stopped client, which fails immediately. Liveness
+    // probes typically time out after a second and then restart the process, so an unavailable cluster must not delay
+    // the result.
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

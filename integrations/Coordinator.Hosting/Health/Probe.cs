@@ -19,7 +19,8 @@ internal static class Probe
             {
                 await client.Configuration.GetAsync(key, options, patience.Token);
             }
-            // The application's own calls, such as waits for locks, have reached the request limit.
+            // The application's own calls have reached the client's limit on open requests. Retry with a read that is
+            // exempt from that limit.
             catch (TooManyOpenRequestsException)
             {
                 await client.Configuration.ProbeAsync(key, options, patience.Token);

@@ -7,8 +7,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// The single watch for all of this instance's jobs in one group. It receives updates as long as the session that
-/// registered the jobs is alive. When that session ends, each job is registered again. This class is thread-safe.
+/// Maintains one watch for all of this instance's jobs in one Raft group. The watch receives updates as long as the
+/// session that registered the jobs is alive. When that session ends, each job is registered again. This class is
+/// thread-safe.
 /// </summary>
 internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobNews news)
 {
@@ -49,7 +50,8 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     {
         lock (_gate)
         {
-            // Otherwise the permission to run the job was revoked in the meantime.
+            // If the session is no longer BeingPut, the permission to run the job was revoked during the registration,
+            // and the job must stay unregistered.
             if (state.Session == BeingPut)
                 state.Session = session;
             // Session IDs increase, so a lower ID belongs to an older session.

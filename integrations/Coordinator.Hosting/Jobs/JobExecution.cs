@@ -8,8 +8,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Executes one run from its grant to its end. Invariant: the lock is released only after the job has ended, and the
-/// release reports the outcome.
+/// Executes one job run, from acquiring its lock to releasing it. Invariant: the lock is released only after the job
+/// has ended, and the release request reports the outcome of the run.
 /// </summary>
 internal sealed class JobExecution(
     JobState state, JobStart start, Func<IServiceProvider, ScheduledJob> create, IServiceScopeFactory scopes, TimeProvider time, ILogger log) : IDisposable
@@ -25,7 +25,8 @@ internal sealed class JobExecution(
 
     public async Task RunAsync()
     {
-        // After its shutdown timeout, the host disposes the client even if the job is still running.
+        // The host disposes the client after its shutdown timeout even if the job is still running. The job's lock must
+        // not be released in that case, so let it expire instead.
         _run.OutlastClient();
         RunResult result = new() { Outcome = RunOutcome.Lost };
         Activity? span = JobTelemetry.Begin(_run, start.Late);
@@ -147,7 +148,7 @@ internal sealed class JobExecution(
         return stopped;
     }
 
-    /// <summary>Sets the retry delay in <paramref name="result"/> if a retry remains.</summary>
+    /// <summary>Sets the retry delay in <paramref name="result"/> if the run has retries left.</summary>
     /// <returns>A sentence for the log that says what happens next.</returns>
     private string PlanRetry(RunResult result)
     {

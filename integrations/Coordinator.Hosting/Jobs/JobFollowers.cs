@@ -6,7 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Registers jobs and follows their state with one watch for each group that has jobs. This class is thread-safe.
+/// Registers jobs with the cluster and tracks their state, with one watch for each Raft group that contains jobs. This
+/// class is thread-safe.
 /// </summary>
 internal sealed class JobFollowers(TimeProvider time, ILogger log, JobNews news)
 {
@@ -14,13 +15,13 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobNews news)
     private readonly ConcurrentDictionary<JobState, GroupFollower> _ofJobs = new();
 
     /// <summary>
-    /// Returns whether a job is being followed. It returns <see langword="false"/> if the job's session has ended, or
-    /// if registering the job again could correct its state in the cluster.
+    /// Returns whether a job is registered and its state is being watched. It returns <see langword="false"/> if the
+    /// job must be registered again, either because its session has ended or to correct its state in the cluster.
     /// </summary>
     public bool IsFollowing(JobState state) =>
         _ofJobs.TryGetValue(state, out GroupFollower? follower) && follower.IsFollowing(state) && !state.IsToBePutAgain(time.GetUtcNow());
 
-    /// <summary>Registers a job and starts following it.</summary>
+    /// <summary>Registers a job and starts watching its state.</summary>
     /// <param name="stopping">Cancels the registration and also ends the watch.</param>
     public async Task FollowAsync(CoordinatorJobs jobs, JobState state, CancellationToken stopping)
     {

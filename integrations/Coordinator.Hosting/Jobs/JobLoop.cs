@@ -17,8 +17,8 @@ internal sealed class JobLoop(
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// The longest wait that uses a single timer. A longer wait is recomputed near its end, because timers do not
-    /// notice changes to the clock.
+    /// The longest wait that uses a single timer. A longer wait is recomputed shortly before its end, because timers do
+    /// not react to changes of the system clock.
     /// </summary>
     private static readonly TimeSpan WholeWaitMax = TimeSpan.FromMinutes(2);
     private const double FirstPart = 0.98;
@@ -30,8 +30,9 @@ internal sealed class JobLoop(
     private readonly TimeSpan _timerMax = time == TimeProvider.System ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(30);
 
     /// <summary>
-    /// The random start delay per instance, so that most instances see that a run has started before they request it.
-    /// The instance that ran the job last does not wait.
+    /// Each instance waits a random time before it tries to start a run, so that most instances see that the run has
+    /// already started and send no request. This value is multiplied by the number of instances to get the maximum
+    /// delay. The instance that last ran the job does not wait.
     /// </summary>
     private static readonly TimeSpan TurnEach = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan TurnsMax = TimeSpan.FromMilliseconds(500);
@@ -40,12 +41,15 @@ internal sealed class JobLoop(
     private string? _trouble;
     private bool _isToldOccupied;
 
-    /// <summary>Runs the loop until it is canceled. A run can still be in progress when it ends.</summary>
+    /// <summary>
+    /// Waits for and starts the job's runs until <paramref name="stopping"/> is canceled. A run can still be in
+    /// progress when this method ends.
+    /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         while (true)
         {
-            // Capture the signal first, so that any later change ends the wait.
+            // Get the change notification task before reading the job's state, so that any later change ends the wait.
             Task changed = state.Changed;
             try
             {
@@ -53,7 +57,8 @@ internal sealed class JobLoop(
                 {
                     await followers.FollowAsync(client.Jobs, state, stopping);
                     _trouble = null;
-                    // This happens, for example, if the job was registered in a session that is just being replaced.
+                    // The registration can already be out of date, for example if it used a session that was just being
+                    // replaced. Wait before registering again.
                     if (!followers.IsFollowing(state))
                         await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
                     continue;
@@ -126,16 +131,16 @@ internal sealed class JobLoop(
         }
         DateTimeOffset now = time.GetUtcNow();
         state.Started(step, run.FencingToken, now);
-        // Only a first attempt can be late. A retry or a manually requested run has not been waiting since its due
-        // time.
+        // Measure lateness only for a first attempt, because later attempts have not been waiting to start since the
+        // run's due time.
         _ = RunAsync(new JobStart(run, failures, step.Attempt == 1 ? now - due : TimeSpan.Zero, start.AgainIfLost));
     }
 
     /// <summary>
-    /// Returns whether the run can be restarted if it is lost. The limit prevents a run that crashes its process from
-    /// crashing every instance in turn, forever.
+    /// Returns whether the run can be restarted if it is lost. The number of restarts is limited, so that a run that
+    /// crashes its process does not crash every instance in turn, forever.
     /// </summary>
-    /// <param name="restarts">The number of earlier attempts that did not end in a failure.</param>
+    /// <param name="restarts">The number of earlier attempts that were lost or handed over to another instance.</param>
     private async Task<bool> MayBeLostOnceMoreAsync(DateTimeOffset due, int restarts, CancellationToken stopping)
     {
         if (state.Options.OnLostRun != LostRun.StartAgain)
@@ -169,7 +174,7 @@ internal sealed class JobLoop(
         if (_isToldOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);
-        // Another run holds the lock, and its notification has only just arrived.
+        // The lock is held by a run of this job that the cluster has only just reported, so there is nothing to log.
         if (state.Info?.Run is not null)
             return;
         _isToldOccupied = true;

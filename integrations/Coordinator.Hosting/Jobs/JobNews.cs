@@ -21,7 +21,8 @@ internal sealed class JobNews(ILogger log)
             JobLog.InForce(log, state.Name, state.Schedule.Text);
         if (now.Runs is not [{ Outcome: RunOutcome.Lost } last, ..])
             return;
-        // If all instances had crashed, the first one to return logs the loss.
+        // On the first update, log a lost run only if this is the only instance. All instances might have crashed, and
+        // the first one to restart must then log the loss.
         bool isNew = before is null ? now.InstanceCount <= 1 : before.Runs.FirstOrDefault()?.Token != last.Token;
         if (isNew && state.IsEnded(last.Token))
             JobLog.EndNotTold(log, null, state.Name, DueOf(state, last), NextOf(state, now));
@@ -30,7 +31,8 @@ internal sealed class JobNews(ILogger log)
     }
 
     /// <summary>
-    /// Logs a lost run on only one instance. The holder might have crashed, and every other instance sees the loss.
+    /// Logs a lost run if this instance has the lowest name among the job's instances. The instance that executed the
+    /// run might have crashed, and every other instance sees the loss, so this rule avoids duplicate log entries.
     /// </summary>
     private async Task TellLostAsync(CoordinatorJobs jobs, JobState state, JobInfo now)
     {

@@ -17,7 +17,8 @@ internal sealed class JobRunner(
     : BackgroundService, IHostedLifecycleService
 {
     /// <summary>
-    /// The maximum time that runs get to end after they are canceled. The host's other services then get the same time.
+    /// The maximum time that job runs get to end after they are canceled at shutdown. The same amount of the shutdown
+    /// timeout is then left for the host's other services.
     /// </summary>
     private static readonly TimeSpan LastPartMax = TimeSpan.FromSeconds(5);
 
@@ -75,7 +76,8 @@ internal sealed class JobRunner(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
-        // Leader services might be stopped first and take a long time.
+        // Also stop when the leader services start to stop. The host might stop them before this service, and they can
+        // take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
         JobFollowers followers = new(time, log, new JobNews(log));
         try
@@ -128,7 +130,8 @@ internal sealed class JobRunner(
         _runs[execution] = ended.Task;
         try
         {
-            // A stop between the grant and this point would otherwise be missed.
+            // The host might have started to stop after the run was granted but before it was added to _runs. Stop()
+            // would have missed this run.
             if (_stopping.IsCancellationRequested)
                 execution.StopWithInstance(isTimeShort: false);
             await execution.RunAsync();

@@ -12,11 +12,15 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The interval between attempts to correct the cluster's job state after a wrong clock has affected it.
+    /// The interval between attempts to correct the job's state in the cluster after an incorrect clock has set its
+    /// next run too far in the future.
     /// </summary>
     private static readonly TimeSpan CorrectionPause = TimeSpan.FromMinutes(1);
 
-    /// <summary>A larger difference between two clocks is not drift and means that one of them is wrong.</summary>
+    /// <summary>
+    /// The largest difference between two clocks that is attributed to drift. A larger difference means that one of the
+    /// clocks is wrong.
+    /// </summary>
     private static readonly TimeSpan ClocksApart = TimeSpan.FromMinutes(5);
 
     private readonly Lock _gate = new();
@@ -70,9 +74,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Returns whether the job must be registered again. This is needed if a different schedule is in effect that no
-    /// instance uses anymore, so that this instance's schedule is restored. It is also needed if a wrong clock has left
-    /// the job blocked until a future time, because registering resets the job to the current leader's clock.
+    /// Returns whether the job must be registered again, which is needed in two cases. If the cluster has a different
+    /// schedule that no instance uses anymore, registering restores this instance's schedule. If an incorrect clock has
+    /// blocked the job until a future time, registering resets the job to the current time of the cluster's leader.
     /// </summary>
     public bool IsToBePutAgain(DateTimeOffset own)
     {
@@ -98,7 +102,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             _isPut = false;
     }
 
-    /// <summary>Sets the leader clock of the job's group.</summary>
+    /// <summary>Sets the estimate of the leader's clock for the Raft group that stores this job.</summary>
     public void Use(LeaderClock clock)
     {
         lock (_gate)
@@ -116,9 +120,10 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             (_info, _toldAt, _notBefore, _isPut) = (info, own, default, false);
             if (info.Run is { StartedUnixMs: > 0 } run)
                 _clock.Seen(TimeOf(run.StartedUnixMs), own);
-            // Log time stops while the cluster is unavailable, so the earliest estimate is the most accurate.
+            // The cluster's log time stops during an outage, so later updates understate how long ago a run succeeded.
+            // The first estimate of that time is therefore kept.
             DateTimeOffset now = _clock.Of(own);
-            // A run that has ended cannot end in the future, whichever clock recorded its end.
+            // Limit the end time of the last run to the current time, in case the clock that recorded it was ahead.
             if (info.Runs is [var last, ..] && last.Token != _lastEnd?.Token)
                 _lastEnd = (last.Token, Earlier(EndOf(last), now));
             if (info.Runs is [{ Outcome: RunOutcome.Succeeded }, ..])
@@ -138,9 +143,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         changed.SetResult();
     }
 
-    /// <summary>Returns the next step for the job.</summary>
+    /// <summary>Returns the next action for the job, which is to start a run or to wait.</summary>
     /// <param name="own">
-    /// The current time on this instance's clock, which <see cref="JobStep.At"/> in the result also uses.
+    /// The current time on this instance's clock. <see cref="JobStep.At"/> in the result uses the same clock.
     /// </param>
     public JobStep Next(DateTimeOffset own)
     {
@@ -173,21 +178,30 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         Signal();
     }
 
-    /// <summary>Returns whether this process executed the run, in which case it logs the outcome itself.</summary>
+    /// <summary>
+    /// Returns whether this process executed the run with the specified fencing token, in which case it logs the run's
+    /// outcome itself.
+    /// </summary>
     public bool HasRun(long token)
     {
         lock (_gate)
             return token == _lastToken;
     }
 
-    /// <summary>Records that the run ended while, as far as this process knows, its lock was still held.</summary>
+    /// <summary>
+    /// Records that the run with the specified fencing token ended while, as far as this process knows, its lock was
+    /// still held.
+    /// </summary>
     public void HasEnded(long token)
     {
         lock (_gate)
             _endedToken = token;
     }
 
-    /// <summary>Returns whether <see cref="HasEnded"/> was called for the run.</summary>
+    /// <summary>
+    /// Returns whether this process finished the run with the specified fencing token while it still held the lock, as
+    /// recorded by <see cref="HasEnded"/>.
+    /// </summary>
     public bool IsEnded(long token)
     {
         lock (_gate)
@@ -201,18 +215,21 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         {
             if (code == ErrorCode.RunNotDue && _info?.Pending?.DueUnixMs != step.Due!.Value.ToUnixTimeMilliseconds())
                 _clock.NotDueYet(step.Due.Value, own);
-            // Log time can lag behind real time.
+            // The retry delay has not elapsed yet on the cluster's log time, which can lag behind real time. Try again
+            // in a second.
             else if (code == ErrorCode.RunNotDue)
                 _notBefore = own + TimeSpan.FromSeconds(1);
-            // The local state is out of date, and an update is on its way.
+            // Any other rejection means that this instance's view of the job is out of date. Wait for the cluster to
+            // send an update.
             else
                 _notBefore = own + NewsPatience;
         }
     }
 
     /// <summary>
-    /// Schedules another attempt while a client holds the lock without running the job, because its release triggers no
-    /// notification.
+    /// Schedules another attempt to start the run after <paramref name="pause"/>. It is called when a client that is
+    /// not running the job holds the job's lock, because the cluster sends no notification when that client releases
+    /// it.
     /// </summary>
     public void Occupied(DateTimeOffset own, TimeSpan pause)
     {
@@ -242,7 +259,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
                 return null;
             DateTimeOffset now = _clock.Of(own);
             DateTimeOffset since = _succeededAt ?? TimeOf(info.ScheduleSinceUnixMs);
-            // If the job was resumed since then, it does not catch up on earlier runs.
+            // If the job was paused and resumed after its last success, measure from the resume, because runs that were
+            // due during the pause are skipped.
             DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);
             bool isOfRun = info.Run?.DueUnixMs == info.DueAfterUnixMs || info.Runs.Any(run => run.DueUnixMs == info.DueAfterUnixMs);
             if (!isOfRun && dueAfter > since && dueAfter <= now)
@@ -251,13 +269,17 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         }
     }
 
-    /// <summary>Returns whether the cluster blocks all runs that are due before a time far in the future.</summary>
+    /// <summary>
+    /// Returns whether the cluster allows only runs that are due after a time far in the future, which indicates that
+    /// an incorrect clock set that time.
+    /// </summary>
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > ClocksApart;
 
     private JobView View(JobInfo info, DateTimeOffset own)
     {
-        // This instance's clock might have been ahead and been corrected since.
+        // Ignore the due time of the last run that this instance started if it is far in the future. This instance's
+        // clock might have been ahead and been corrected since.
         DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > ClocksApart ? DateTimeOffset.MinValue : _startedUpTo;
         DateTimeOffset toldAt = _clock.Of(_toldAt);
         DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);

@@ -28,7 +28,7 @@ internal static class JobTelemetry
     private static readonly Histogram<double> Delays = Meter.CreateHistogram(
         "coordinator.job.run.delay", "s", "The time from when a job run was due until it started.", null, Durations);
 
-    /// <summary>Records the delay of a run and starts its span.</summary>
+    /// <summary>Records how late a job run started, and starts its tracing span.</summary>
     /// <returns>The span, or <see langword="null"/> if there is no listener or the run is not sampled.</returns>
     public static Activity? Begin(JobRun run, TimeSpan delay)
     {

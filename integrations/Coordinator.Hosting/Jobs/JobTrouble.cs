@@ -16,10 +16,11 @@ internal static class JobTrouble
     /// </param>
     public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
     {
-        // If the job was resumed since the failure, the operator already knows about it.
+        // Report a last run that failed and will not be retried. Skip it if the job was resumed after that failure,
+        // because the operator then already knows about it.
         if (job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && last.DueUnixMs >= job.DueAfterUnixMs)
             return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} {Describe(last)} and will not be retried.";
-        // The latest due time whose deadline for success has passed.
+        // Find the latest scheduled run that should have succeeded by now.
         DateTimeOffset? due = within is { } time
             ? schedule.UpTo(now - time)
             : schedule.UpTo(now) is { } latest ? schedule.UpTo(latest.AddTicks(-1)) : null;

@@ -42,8 +42,8 @@ public enum LostRun
     GiveUp,
 
     /// <summary>
-    /// Restarts the run on another instance. The first attempt might still write, so fence its writes, for example with
-    /// <c>FenceWrites</c>.
+    /// Restarts the run on another instance. The first attempt might still be writing, so protect the job's writes with
+    /// its fencing token, for example by using <c>FenceWrites</c>.
     /// </summary>
     StartAgain,
 }
@@ -52,11 +52,11 @@ public enum LostRun
 public enum StoppedInstance
 {
     /// <summary>
-    /// Lets the run finish. It is canceled 10 seconds before the host's <c>ShutdownTimeout</c> elapses, so that other
-    /// services also have time to stop.
+    /// Lets the run finish. If it takes too long, it is canceled 10 seconds before the host's <c>ShutdownTimeout</c>
+    /// elapses, so that other services also have time to stop.
     /// </summary>
     Finish,
 
-    /// <summary>Cancels the run, and another instance restarts it immediately.</summary>
+    /// <summary>Cancels the run, so that another instance can restart it immediately.</summary>
     HandOver,
 }

@@ -75,12 +75,12 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Gets or sets the time after its due time within which a run must succeed, including retries, before the health
-    /// check reports it.
+    /// Gets or sets how soon after its due time a run must succeed, including retries. If it takes longer, the jobs
+    /// health check reports a failure.
     /// </summary>
     /// <value>
-    /// A positive time of at most 366 days. The default is <see langword="null"/>, which allows until the next run is
-    /// due.
+    /// A positive time of at most 366 days. The default is <see langword="null"/>, which requires a run to succeed
+    /// before the next run is due.
     /// </value>
     public TimeSpan? SucceedsWithin { get; set; }
 

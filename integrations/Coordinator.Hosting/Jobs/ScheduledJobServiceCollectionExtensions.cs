@@ -9,7 +9,7 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Provides extension methods that register scheduled jobs, whose runs are each started by one instance of the
+/// Provides extension methods that register scheduled jobs. Each run of a job is started by only one instance of the
 /// application.
 /// </summary>
 public static class ScheduledJobServiceCollectionExtensions

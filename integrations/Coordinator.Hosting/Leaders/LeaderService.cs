@@ -15,7 +15,8 @@ namespace Coordinator.Hosting;
 public class LeaderService<TService>
     where TService : LeaderBackgroundService
 {
-    // The cluster does not push changes to a semaphore's holders, so they are polled.
+    // With several leaders, the leaders are the holders of a semaphore. The cluster does not push changes to those
+    // holders, so they are polled at this interval.
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
     private readonly LeaderState _state;
@@ -86,7 +87,8 @@ public class LeaderService<TService>
     private static bool IsPassing(ErrorCode code) => code == ErrorCode.Unauthenticated || ErrorRules.IsTransient(code);
 
     /// <summary>
-    /// Reads the holders of the semaphore, or returns <see langword="null"/> after a timeout or a transient rejection.
+    /// Reads the current leaders of a service that allows several, which are the holders of its semaphore. Returns
+    /// <see langword="null"/> after a timeout or a transient rejection.
     /// </summary>
     private async Task<IReadOnlyList<Leader>?> HoldersNowAsync(CancellationToken cancellationToken)
     {

@@ -12,8 +12,8 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
     /// </summary>
     /// <value>From 1 to 1,000,000. The default is 1.</value>
     /// <remarks>
-    /// A single leader is elected, whereas several leaders hold permits of a semaphore. With several leaders, the token
-    /// floor excludes a former leader only after all earlier leaders have also left.
+    /// A single leader is elected, whereas several leaders hold permits of a semaphore. With several leaders, fencing
+    /// rejects a former leader's writes only after all leaders that started before it have also stopped leading.
     /// </remarks>
     public int Leaders { get; set; } = 1;
 
@@ -32,7 +32,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
     /// </summary>
     /// <remarks>
     /// The delay doubles after each further failure, up to <see cref="RetryDelayMax"/>. It is reset after the instance
-    /// has been the leader for that maximum time.
+    /// has been the leader for at least <see cref="RetryDelayMax"/>.
     /// </remarks>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(1);
 
@@ -59,7 +59,7 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
         if (ResourceName.LabelProblem(Value) is { } problem)
             throw new ArgumentException($"{nameof(Value)}: {problem}");
         Require(Leaders is >= 1 and <= Limits.PermitsMax, nameof(Leaders), Leaders, $"from 1 to {Limits.PermitsMax}");
-        Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), RetryDelay, "over 0");
+        Require(RetryDelay > TimeSpan.Zero, nameof(RetryDelay), RetryDelay, "greater than 0");
         Require(RetryDelayMax >= RetryDelay && RetryDelayMax <= TimeSpan.FromDays(1), nameof(RetryDelayMax), RetryDelayMax,
             $"from {nameof(RetryDelay)} to 1 day");
         Require(StopTimeout > TimeSpan.Zero && StopTimeout <= TimeSpan.FromDays(1), nameof(StopTimeout), StopTimeout,

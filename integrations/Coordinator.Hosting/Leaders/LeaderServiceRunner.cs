@@ -7,9 +7,10 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Campaigns, runs the service while this instance is the leader, and campaigns again. Invariants: the service never
-/// runs twice concurrently in this process. The leadership is resigned only after the service has ended. If the
-/// leadership is lost, the service's token is canceled first.
+/// Campaigns for the leadership, runs the service while this instance is the leader, and campaigns again afterward.
+/// Invariants: the service never runs twice concurrently in this process. The leadership is resigned only after the
+/// service has ended. If the leadership is lost, the service's cancellation token is canceled before another instance
+/// can lead.
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
     LeaderState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
@@ -17,8 +18,8 @@ internal sealed class LeaderServiceRunner<TService>(
     where TService : LeaderBackgroundService
 {
     /// <summary>
-    /// With several leaders, standby instances restart their wait after this time, because a semaphore wait of 15
-    /// minutes alerts operators.
+    /// If a service has several leaders, a standby instance restarts its wait for a semaphore permit after this time.
+    /// Otherwise, a wait of 15 minutes would trigger an operator alert.
     /// </summary>
     private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
 
@@ -81,7 +82,8 @@ internal sealed class LeaderServiceRunner<TService>(
     }
 
     /// <summary>
-    /// Cancels the token without waiting for the service's callbacks, because other services still have to be notified.
+    /// Cancels the service's token without waiting for its cancellation callbacks, because the other leader services
+    /// still have to be notified.
     /// </summary>
     private void Tell(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
         told => LeaderLog.FailedToEnd(log, told.Exception!, state.Name),
@@ -129,7 +131,8 @@ internal sealed class LeaderServiceRunner<TService>(
         // block.
         using CancellationTokenRegistration ended =
             over.Token.UnsafeRegister(_ => overdue.Change(_options.StopTimeout, Timeout.InfiniteTimeSpan), null);
-        // After its shutdown timeout, the host disposes the client even if the service is still running.
+        // The host disposes the client after its shutdown timeout even if the service is still running. The leadership
+        // must not be resigned in that case, so let it expire instead.
         leadership.OutlastClient();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
@@ -172,7 +175,8 @@ internal sealed class LeaderServiceRunner<TService>(
         LeaderLog.LeadsNoLonger(log, state.Name, ReasonOf(leadership, stopping));
         return (false, null);
 
-        // The service can observe a loss, a release request or its own handover just before its token is canceled.
+        // Check the leadership's tokens as well. The service can notice a loss, a release request or its own handover
+        // and end just before its own cancellation token is canceled.
         bool IsOver() => term.IsCancellationRequested || leadership.ReleaseRequested.IsCancellationRequested
             || leadership.LostToken.IsCancellationRequested;
     }

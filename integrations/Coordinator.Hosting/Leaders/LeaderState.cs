@@ -21,10 +21,12 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options)
         set => _leadership = value;
     }
 
-    /// <summary>Whether the service is still running after its stop timeout.</summary>
+    /// <summary>
+    /// Whether the service is still running although its stop timeout has elapsed since it was canceled.
+    /// </summary>
     public bool IsOverdue => _overdue is { } overdue && overdue == _leadership;
 
-    /// <summary>Marks the service as overdue.</summary>
+    /// <summary>Records that the service did not end within its stop timeout.</summary>
     /// <returns><see langword="false"/> if the service has already ended.</returns>
     public bool TryBecomeOverdue(HoldingHandle leadership)
     {

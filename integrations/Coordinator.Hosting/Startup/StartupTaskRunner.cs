@@ -9,7 +9,9 @@ namespace Coordinator.Hosting;
 internal sealed class StartupTaskRunner(
     StartupTaskDefinition task, CoordinatorClient client, IServiceScopeFactory scopes, TimeProvider time, ILogger log)
 {
-    /// <summary>A wait that lasts this long is logged, together with the holders of the lock.</summary>
+    /// <summary>
+    /// If the task has waited this long for its lock, the wait is logged together with the holders of the lock.
+    /// </summary>
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
@@ -58,7 +60,8 @@ internal sealed class StartupTaskRunner(
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException)
         {
-            // The acquire reports the problem itself.
+            // Ignore the error, because this query is only for logging. The pending acquire call reports any problem
+            // with the cluster.
         }
     }
 

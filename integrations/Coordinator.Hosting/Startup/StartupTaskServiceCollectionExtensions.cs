@@ -7,7 +7,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Provides extension methods that register tasks that instances run one at a time before they serve requests.
+/// Provides extension methods that register startup tasks. Each instance of the application runs a startup task before
+/// it serves requests, and only one instance runs it at a time.
 /// </summary>
 public static class StartupTaskServiceCollectionExtensions
 {
@@ -17,8 +18,8 @@ public static class StartupTaskServiceCollectionExtensions
     /// </summary>
     /// <remarks>
     /// The host waits until the cluster is reachable. Several tasks run in the order in which they were registered. If
-    /// the application's own Orleans provides the locks, the task runs after Orleans has started and must be registered
-    /// after it.
+    /// the client reaches Coordinator through the application's Orleans cluster, the task runs after Orleans has
+    /// started, and you must register the task after Orleans.
     /// </remarks>
     /// <typeparam name="TTask">The type of the task.</typeparam>
     /// <param name="services">The service collection.</param>

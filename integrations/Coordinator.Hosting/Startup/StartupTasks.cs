@@ -15,7 +15,10 @@ internal sealed class StartupTasks(
 {
     public Task StartingAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: false, cancellationToken);
 
-    /// <summary>Runs the tasks that need the application's own Orleans, which is itself a hosted service.</summary>
+    /// <summary>
+    /// Runs the tasks whose client connects through Orleans grain calls. They cannot run earlier, because Orleans is
+    /// itself started as a hosted service.
+    /// </summary>
     public Task StartAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: true, cancellationToken);
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -22,8 +22,8 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     private readonly MemberKeys _keys = new(application.Members);
 
     /// <summary>
-    /// Does nothing, because an empty table needs no rows. An error here would stop the silo if the cluster is not
-    /// reachable yet, whereas Orleans retries the read that follows.
+    /// Does nothing, because an empty table needs no rows. Contacting the cluster here would stop the silo if the
+    /// cluster is not reachable yet, whereas Orleans retries the table read that follows.
     /// </summary>
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -40,7 +40,8 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
         TableVersion version = new(0, "0");
         Dictionary<string, DateTime> signs = [];
         List<Tuple<MembershipEntry, string>> rows = [];
-        // Entries are in key order, so the heartbeats come before the rows and the version comes last.
+        // Entries are in key order, so each silo's heartbeat key is read before its membership row, and the table
+        // version is read last.
         foreach (ConfigEntry entry in table.Entries)
         {
             if (entry.Key.StartsWith(_keys.Signs, StringComparison.Ordinal))
@@ -76,7 +77,10 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
             ? WriteAsync(entry, Check.ModifyRevision(_keys.Row(entry.SiloAddress)).Is(revision), tableVersion, cancellationToken)
             : Task.FromResult(false);
 
-    /// <summary>Writes the heartbeat to its own key, so that it never conflicts with other writers.</summary>
+    /// <summary>
+    /// Writes a silo's heartbeat to a key that is separate from its membership row, so that the write never conflicts
+    /// with other writers.
+    /// </summary>
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken) => _configuration.Transaction()
         // Do not recreate the heartbeat of a row that was cleaned up.
         .If(Check.Exists(_keys.Row(entry.SiloAddress)))

@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Coordinator.Providers.Orleans.Clustering;
 
-/// <summary>The keys of one membership table.</summary>
+/// <summary>The configuration keys under which one Orleans membership table is stored.</summary>
 /// <param name="Table">The common prefix of the keys.</param>
 internal sealed record MemberKeys(string Table)
 {

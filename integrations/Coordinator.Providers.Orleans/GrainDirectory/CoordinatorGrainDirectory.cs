@@ -11,22 +11,24 @@ using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 namespace Coordinator.Providers.Orleans.GrainDirectory;
 
 /// <summary>
-/// A grain directory in Coordinator. Each registration has two keys that are written and deleted together, one indexed
-/// by grain and one by silo. The silo key finds the registrations of a dead silo, and lets a single check verify that a
-/// registration is unchanged.
+/// An Orleans grain directory that is stored in Coordinator. Each registration has two keys that are written and
+/// deleted together, one indexed by grain and one by silo. The key that is indexed by silo is used to find the
+/// registrations of a dead silo. It also lets a single transaction check verify that a registration is unchanged.
 /// </summary>
 internal sealed partial class CoordinatorGrainDirectory(
     CoordinatorClient client, string directory, IClusterMembershipService membership, ILogger<CoordinatorGrainDirectory> log)
     : IGrainDirectory, ILifecycleParticipant<ISiloLifecycle>
 {
-    // Each grain needs one check and two deletions.
+    // Removing one grain takes one check and two deletions, so 40 grains stay within the limit of 128 operations per
+    // transaction.
     private const int GrainsPerTransaction = 40;
 
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
 
     /// <summary>
-    /// Looks up a grain with a linearizable read, which costs a round trip to a quorum. Orleans queries only on a cache
-    /// miss, often because the cached silo was wrong, and a lagging peer would return that silo again.
+    /// Looks up a grain with a linearizable read, which costs a round trip to a quorum. Orleans calls this method only
+    /// on a cache miss, often because the cached silo was wrong. A stale read from a lagging replica would return that
+    /// wrong silo again.
     /// </summary>
     public async Task<GrainAddress?> Lookup(GrainId grainId, CancellationToken cancellationToken) =>
         await client.QueueAsync(
@@ -55,7 +57,8 @@ internal sealed partial class CoordinatorGrainDirectory(
                 await client.QueueAsync(() => change.ExecuteAsync(cancellationToken), cancellationToken).ConfigureAwait(false);
             if (result.Succeeded)
                 return address;
-            // The results are missing if the response was lost.
+            // The transaction has no step results if its response was lost. In that case, read the registration
+            // separately.
             GrainAddress? present = result.Results is [var get]
                 ? get.Entry is { } entry ? Read(entry, address.GrainId) : null
                 : await Lookup(address.GrainId, cancellationToken).ConfigureAwait(false);
@@ -87,7 +90,8 @@ internal sealed partial class CoordinatorGrainDirectory(
     }
 
     /// <summary>
-    /// Cleans up after silos that died before this silo started, which no silo was notified of if none was running.
+    /// Subscribes to the silo's lifecycle to remove the registrations of silos that died before this silo started. If
+    /// no silo was running at that time, Orleans never reported those deaths.
     /// </summary>
     public void Participate(ISiloLifecycle lifecycle)
     {
@@ -145,7 +149,8 @@ internal sealed partial class CoordinatorGrainDirectory(
     {
         if (await _configuration.CountAsync(siloKeys, cancellationToken: cancellationToken).ConfigureAwait(false) == 0)
             return;
-        // Every live silo is notified of the death. The lock lets one silo do the cleanup, and the others find it done.
+        // Orleans notifies every live silo of a dead silo. The lock lets one of them do the cleanup, and the others
+        // then find nothing left to remove.
         LockHandle turn = await client.Locks.AcquireAsync(siloKeys.TrimEnd('/'), cancellationToken: cancellationToken).ConfigureAwait(false);
         await using var released = turn.ConfigureAwait(false);
         bool isDone;

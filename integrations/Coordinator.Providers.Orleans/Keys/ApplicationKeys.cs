@@ -3,8 +3,8 @@ using Orleans.Configuration;
 namespace Coordinator.Providers.Orleans.Keys;
 
 /// <summary>
-/// The key layout of an application. Reminders belong to the service and outlive its clusters. Membership and grain
-/// directories belong to one cluster.
+/// The layout of an Orleans application's keys in Coordinator. Reminders are stored per Orleans service ID and outlive
+/// individual Orleans clusters. Membership and grain directories are stored per Orleans cluster ID.
 /// </summary>
 internal sealed class ApplicationKeys(string keyPrefix, ClusterOptions application)
 {

@@ -9,20 +9,21 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Reminders;
 
 /// <summary>
-/// The reminder table of a service. Keys are ordered by grain hash code, which Orleans uses to partition reminders
-/// among silos. A silo therefore reads only its own range and the rest of the last page.
+/// The Orleans reminder table of one service. Keys are ordered by grain hash code, which Orleans uses to partition
+/// reminders among silos. A silo therefore reads only the keys in its own hash range, plus at most one page of keys
+/// after it.
 /// </summary>
 internal sealed class CoordinatorReminderTable(CoordinatorClient client, ApplicationKeys application) : IReminderTable
 {
-    // A range can contain a few reminders or all of them. Doubling the page size keeps the data read past the end of
-    // the range proportional to the range.
+    // A hash range can contain a few reminders or all of them. The page size starts small and doubles, so that the data
+    // read past the end of the range stays proportional to the size of the range.
     private const int FirstPage = 50;
     private const int LargestPage = 1000;
 
     private static readonly UTF8Encoding StrictUtf8 = new(false, throwOnInvalidBytes: true);
 
-    // Orleans reads dozens of ranges at once. Together, their pages could exceed the server's buffer for a connection,
-    // and the server would treat the client as unresponsive.
+    // Limits concurrent range reads, because Orleans reads dozens of hash ranges at once. Together, the responses could
+    // exceed the server's send buffer for the connection, and the server would treat the client as unresponsive.
     private static readonly SemaphoreSlim Readers = new(8);
 
     private readonly CoordinatorConfiguration _configuration = client.Configuration;
@@ -121,8 +122,11 @@ internal sealed class CoordinatorReminderTable(CoordinatorClient client, Applica
     private static ReminderEntry Read(ConfigEntry entry) =>
         JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.ReminderRow)!.ToEntry(entry.ModifyRevision);
 
-    /// <summary>Adds the reminders in a key range to <paramref name="reminders"/>.</summary>
-    /// <param name="after">The exclusive start of the range, which ends before <paramref name="end"/>.</param>
+    /// <summary>
+    /// Adds the reminders whose keys are between <paramref name="after"/> and <paramref name="end"/> to
+    /// <paramref name="reminders"/>.
+    /// </summary>
+    /// <param name="after">The exclusive start of the key range.</param>
     private async Task ReadAsync(string after, string end, List<ReminderEntry> reminders, CancellationToken cancellationToken)
     {
         int page = FirstPage;

@@ -9,7 +9,7 @@ namespace Coordinator.Providers.Orleans.Settings;
 /// </summary>
 internal static class ProviderSection
 {
-    // ProviderType belongs to Orleans, which used it to select this provider.
+    // The settings that are not client options. Orleans itself reads ProviderType to select this provider.
     private static readonly string[] OfTheProvider =
         ["ProviderType", nameof(CoordinatorProviderOptions.KeyPrefix), nameof(CoordinatorProviderOptions.ServiceKey)];
 

@@ -15,7 +15,8 @@ internal sealed class ProviderValidator(IServiceCollection registered, IServiceP
 {
     private const int PrefixBytesMax = 128;
 
-    // The assembly that hosts peers, which this package does not reference.
+    // The assembly that hosts Coordinator's Raft peers in a silo. It is identified by name because this package does
+    // not reference it.
     private const string PeersAssembly = "Coordinator.Grains";
 
     public void ValidateConfiguration()

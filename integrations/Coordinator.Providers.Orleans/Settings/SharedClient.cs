@@ -22,12 +22,13 @@ internal static class SharedClient
         services.AddOptions<CoordinatorClientOptions>()
             .Configure<IOptionsMonitor<CoordinatorProviderOptions>>(
                 (client, providers) => Merge(providers.Get(provider).Client, client, provider))
-            // Check again at the end, because the application's AddCoordinatorClient can be called later.
+            // Check for conflicting options again after all configuration has run, because the application might call
+            // AddCoordinatorClient later.
             .PostConfigure<IOptionsMonitor<CoordinatorProviderOptions>>(
                 (client, providers) => RequireSame(providers.Get(provider).Client, client, provider))
             .PostConfigure<ILoggerFactory>((client, loggers) => client.LoggerFactory ??= loggers);
-        // Replace the client of the silo's own peers. It depends on the silo, and that cycle would prevent the
-        // validator from reporting the conflict.
+        // If this silo also hosts Coordinator, remove the client that was registered for it. That client depends on the
+        // silo, and the circular dependency would prevent ProviderValidator from reporting this invalid setup.
         if (services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
             services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>
@@ -53,8 +54,8 @@ internal static class SharedClient
     }
 
     /// <summary>
-    /// Rejects conflicting values, so that providers that specify different clusters do not store their data in an
-    /// arbitrary one.
+    /// Throws if a provider sets a client option to a value that conflicts with the shared client's value. Otherwise,
+    /// providers that specify different clusters would all store their data in an arbitrary one of them.
     /// </summary>
     private static void RequireSame(CoordinatorClientOptions ofProvider, CoordinatorClientOptions client, string provider)
     {

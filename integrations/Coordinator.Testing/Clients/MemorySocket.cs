@@ -18,7 +18,10 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
     private bool _isHeld;
     private bool _isWaiting;
 
-    /// <summary>Silence is not measured, because in-memory messages always arrive complete.</summary>
+    /// <summary>
+    /// Always <see cref="TimeSpan.MaxValue"/>, which means that the time since data last arrived is not measured.
+    /// In-memory messages always arrive complete, so there is no partial progress to track.
+    /// </summary>
     public TimeSpan Silence => TimeSpan.MaxValue;
 
     public void Open(ClientConnection connection) => _connection = connection;
@@ -94,7 +97,10 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
     /// <summary>Ends the connection because the server or the network has failed.</summary>
     public void Break(string reason) => End(reason, isHeard: false);
 
-    /// <summary>Holds or releases the messages in both directions.</summary>
+    /// <summary>
+    /// Starts or stops buffering the messages in both directions, to simulate a network that delivers nothing. Buffered
+    /// messages are delivered when buffering stops.
+    /// </summary>
     public void Hold(bool isHeld)
     {
         while (true)
@@ -102,7 +108,8 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
             byte[]? next = null;
             lock (_gate)
             {
-                // Keep holding until the queue is empty, so that new messages stay behind the held ones.
+                // Continue to buffer new messages until the queue is empty, so that they stay behind the messages that
+                // were buffered earlier.
                 if (isHeld || !_outgoing.TryDequeue(out next))
                 {
                     _isHeld = isHeld;
@@ -119,7 +126,8 @@ internal sealed class MemorySocket(TestPlatform platform) : IMessageSocket
         lock (_gate)
         {
             _end ??= reason;
-            // A close by the client takes effect even while the network is held.
+            // If the client closes the connection, the close takes effect even while the test is delaying the
+            // connection's messages.
             _isHeld &= !isHeard;
             Wake();
         }

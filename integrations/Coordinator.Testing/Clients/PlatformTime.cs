@@ -1,7 +1,7 @@
 namespace Coordinator.Testing.Clients;
 
-/// <summary>The time of a test platform as application code sees it.</summary>
-/// <param name="ahead">The offset of its wall clock from the true time.</param>
+/// <summary>The <see cref="TimeProvider"/> that application code uses on a simulated client machine.</summary>
+/// <param name="ahead">The offset of the machine's wall clock from the test's time.</param>
 internal sealed class PlatformTime(TestPlatform platform, TimeSpan ahead) : TimeProvider
 {
     public override TimeZoneInfo LocalTimeZone => platform.LocalTimeZone;

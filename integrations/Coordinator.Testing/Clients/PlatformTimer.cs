@@ -1,9 +1,10 @@
 namespace Coordinator.Testing.Clients;
 
 /// <summary>
-/// A timer of a test platform. A timer that becomes due while the platform is paused fires once when the pause ends.
+/// A timer on a simulated client machine. If it becomes due while the machine is paused, it fires once when the pause
+/// ends.
 /// </summary>
-/// <param name="isClients">Whether the timer belongs to the client instead of application code.</param>
+/// <param name="isClients">Whether the timer belongs to the Coordinator client instead of application code.</param>
 internal sealed class PlatformTimer(TestPlatform platform, bool isClients, Action callback) : ITimer
 {
     private ITimer _inner = null!;

@@ -5,9 +5,9 @@ using Coordinator.Testing.Silos;
 namespace Coordinator.Testing.Clients;
 
 /// <summary>
-/// Simulates the clock, timers and network of one client's machine. While it is paused, its clock and timers stop and
-/// its messages are held in both directions. When it resumes, its clock jumps to the current time. This class is
-/// thread-safe.
+/// Simulates the clock, timers and network of one client's machine. While the machine is paused, its clock and timers
+/// stop and its messages are buffered in both directions. When it resumes, its clock jumps to the current time. This
+/// class is thread-safe.
 /// </summary>
 internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup group) : TimeProvider, IClientPlatform
 {
@@ -19,7 +19,8 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     private (DateTimeOffset Utc, TimeSpan Skipped)? _pausedAt;
     private bool _isCutOff;
 
-    // Whether messages are held. After a pause, they stay held until CatchUp.
+    // Whether network messages are being buffered instead of delivered. After a pause, they stay buffered until CatchUp
+    // is called.
     private bool _isHeldBack;
     private int _running;
 
@@ -43,7 +44,9 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     private bool IsApart => _pausedAt is not null || _isCutOff;
 
-    /// <summary>Returns the time that the client sees.</summary>
+    /// <summary>
+    /// Returns the simulated time that the Coordinator client sees, which excludes time that the test has skipped.
+    /// </summary>
     public override DateTimeOffset GetUtcNow()
     {
         lock (_gate)
@@ -53,7 +56,9 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     /// <inheritdoc cref="GetUtcNow"/>
     public override long GetTimestamp() => GetUtcNow().Ticks;
 
-    /// <summary>Returns the time that application code sees.</summary>
+    /// <summary>
+    /// Returns the simulated time that application code sees, which includes time that the test has skipped.
+    /// </summary>
     public DateTimeOffset GetApplicationTime()
     {
         lock (_gate)
@@ -116,8 +121,8 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     }
 
     /// <summary>
-    /// Resumes the client after <see cref="GoOn"/>. The client first detects expired grants and then receives its held
-    /// messages.
+    /// Resumes the Coordinator client after <see cref="GoOn"/> has resumed the application code. The client first
+    /// detects its expired locks and then receives the messages that were buffered during the pause.
     /// </summary>
     public void CatchUp()
     {
@@ -202,7 +207,8 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
                 _finishing.Clear();
             }
         }
-        // Use another thread, because the caller might be about to wait and would miss the signal.
+        // Call StopWaiting on another thread. The calling thread might be the client loop that is about to wait, and it
+        // would then miss the signal.
         if (waiting.Length > 0)
             ThreadPool.UnsafeQueueUserWorkItem(static loops => Array.ForEach(loops, loop => loop.Key.StopWaiting(loop.Value)), waiting, preferLocal: false);
         activity.End();

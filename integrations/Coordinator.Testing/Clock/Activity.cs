@@ -2,27 +2,32 @@ namespace Coordinator.Testing.Clock;
 
 /// <summary>
 /// Counts the work that is running for one test, so that simulated time advances only when that work is idle. It counts
-/// busy client threads, and threads that run the test's code or code that the test started. The latter are identified
-/// by the execution context, which .NET flows through awaits, tasks and callbacks. This class is thread-safe.
+/// busy client threads, and threads that run the test's code or code that the test started. Threads of the second kind
+/// are identified by their execution context, which .NET flows through awaits, tasks and callbacks. This class is
+/// thread-safe.
 /// </summary>
 internal sealed class Activity
 {
-    /// <summary>Work that runs this long without starting other work is no longer waited for.</summary>
+    /// <summary>
+    /// The maximum real time to wait for running work that starts no other work. After this time, simulated time
+    /// advances without waiting for that work.
+    /// </summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// A thread that is sleeping in this many checks while no other thread is busy is considered blocked, possibly
-    /// waiting for simulated time. On a busy machine, fewer checks could just mean a contended lock or a thread start.
+    /// The number of checks in which a thread must be found sleeping, while no other thread is busy, to be considered
+    /// blocked. A blocked thread might be waiting for simulated time. A lower number could mistake a contended lock or
+    /// a thread start on a busy machine for blocking.
     /// </summary>
     private const int SleepingLooksMax = 10;
 
     private static readonly AsyncLocal<Activity?> Current = new(FlowChanged);
 
     /// <summary>
-    /// The activity for which this thread is waiting for time to advance. The thread is not counted until it leaves
-    /// that context.
+    /// The <see cref="Activity"/> of the test for which this thread is waiting for simulated time to advance. The
+    /// thread does not count as running work until it leaves that test's execution context.
     /// </summary>
     [ThreadStatic]
     private static Activity? _excused;
@@ -40,7 +45,8 @@ internal sealed class Activity
     private int _running;
 
     /// <summary>
-    /// The amount of running work that is no longer waited for because it exceeded <see cref="Patience"/>.
+    /// The number of running work items that simulated time no longer waits for, because they ran longer than
+    /// <see cref="Patience"/>.
     /// </summary>
     private int _givenUp;
     private int _users;
@@ -58,8 +64,8 @@ internal sealed class Activity
     public QueuedWork Queued { get; } = new();
 
     /// <summary>
-    /// Returns the activity of the current test, which its clusters share. The caller must call <see cref="Leave"/>
-    /// later.
+    /// Returns the <see cref="Activity"/> of the current test and creates it if needed. All test clusters of one test
+    /// share that instance. The caller must call <see cref="Leave"/> later.
     /// </summary>
     public static Activity Join()
     {
@@ -73,8 +79,8 @@ internal sealed class Activity
     public void Leave() => Interlocked.Decrement(ref _users);
 
     /// <summary>
-    /// Counts the caller's work from now on. The cluster might have been created in another context, such as a shared
-    /// fixture.
+    /// Starts counting the calling code as work of this test. This is needed because the test cluster might have been
+    /// created in another execution context, such as a shared fixture.
     /// </summary>
     public void Enter()
     {
@@ -83,8 +89,10 @@ internal sealed class Activity
         CountedContext.Install(this);
     }
 
-    /// <summary>Runs a test callback on a thread of the test framework.</summary>
-    /// <param name="queued">The item that counted the callback while it was queued.</param>
+    /// <summary>Runs a callback on a thread of the test framework, and counts that thread as running work.</summary>
+    /// <param name="queued">
+    /// The object that counted the callback as pending while it was queued. This method disposes it.
+    /// </param>
     public void Run(IDisposable queued, Action callback)
     {
         bool isCountedHere = Count(Thread.CurrentThread);
@@ -100,7 +108,10 @@ internal sealed class Activity
         }
     }
 
-    /// <summary>Stops counting the calling thread, which is about to wait for the other threads.</summary>
+    /// <summary>
+    /// Stops counting the calling thread as running work, because it is about to wait until the test's other threads
+    /// are idle.
+    /// </summary>
     public void Excuse()
     {
         if (Current.Value != this || _excused == this)
@@ -109,7 +120,10 @@ internal sealed class Activity
         End(Thread.CurrentThread);
     }
 
-    /// <summary>Records an event that other threads might react to.</summary>
+    /// <summary>
+    /// Increments <see cref="Version"/> to record that something has happened that might cause other threads to start
+    /// work.
+    /// </summary>
     public void Note() => Interlocked.Increment(ref _version);
 
     public void Begin()
@@ -167,7 +181,8 @@ internal sealed class Activity
 
     private void Begin(Thread thread)
     {
-        // Skip dedicated threads, such as those of a logger or file watcher, because they never leave the context.
+        // Skip dedicated threads, such as those of a logger or file watcher. They never leave the test's execution
+        // context and would be counted as running forever.
         if (thread.IsThreadPoolThread || SynchronizationContext.Current is not null)
             Count(thread);
     }
@@ -198,7 +213,8 @@ internal sealed class Activity
 
     private static void FlowChanged(AsyncLocalValueChangedArgs<Activity?> change)
     {
-        // A task leaves the execution context when its delegate ends, but then still runs its continuations.
+        // A task leaves the test's execution context when its delegate ends, but its thread then still runs the
+        // continuations. Keep counting the thread until they finish.
         if (change is { ThreadContextChanged: true, CurrentValue: null } && Task.CurrentId is not null && Thread.CurrentThread.IsThreadPoolThread)
             change.PreviousValue?.Queued.CountRest();
         if (change.PreviousValue is { } left && left == _excused)

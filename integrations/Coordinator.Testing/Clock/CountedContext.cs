@@ -2,18 +2,25 @@ namespace Coordinator.Testing.Clock;
 
 /// <summary>
 /// Wraps the test framework's synchronization context, so that posted callbacks count as the test's work. xUnit runs
-/// each callback on a new thread, which neither the thread pool nor the execution context reveals.
+/// each callback on a new thread, so a pending callback is visible neither in the thread pool nor through the execution
+/// context.
 /// </summary>
 internal sealed class CountedContext(SynchronizationContext inner, Activity activity) : SynchronizationContext
 {
-    /// <summary>Installs the wrapper for the subsequent awaits in the calling method.</summary>
+    /// <summary>
+    /// Wraps the current synchronization context in a <see cref="CountedContext"/>, so that the calling method's
+    /// subsequent awaits use the wrapper.
+    /// </summary>
     public static void Install(Activity activity)
     {
         if (Current is { } present and not CountedContext)
             SetSynchronizationContext(new CountedContext(present, activity));
     }
 
-    /// <summary>The framework's own unwrapped context, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// The test framework's own synchronization context without the wrapper, or <see langword="null"/> if there is
+    /// none.
+    /// </summary>
     public static SynchronizationContext? OfFramework => Current is CountedContext counted ? counted.Inner : Current;
 
     private SynchronizationContext Inner => inner;
@@ -33,8 +40,8 @@ internal sealed class CountedContext(SynchronizationContext inner, Activity acti
     public override SynchronizationContext CreateCopy() => this;
 
     /// <summary>
-    /// Runs a callback with the wrapper reinstalled. The framework has set its own context on the thread, which the
-    /// callback's next await would otherwise capture.
+    /// Runs a callback with a <see cref="CountedContext"/> as the current synchronization context. The test framework
+    /// has set its own context on the thread, and the callback's next await would otherwise capture that one.
     /// </summary>
     private void Call(SendOrPostCallback callback, object? state)
     {

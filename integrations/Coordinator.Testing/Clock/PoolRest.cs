@@ -1,9 +1,9 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Detects that the thread pool has no running or queued work. This avoids sending a probe through the pool, which is
-/// slow on a busy machine. Threads that are permanently occupied by other code, such as the test runner, are not
-/// counted.
+/// Detects that the thread pool has no running or queued work by reading its counters. This avoids queuing a probe work
+/// item, which is slow on a busy machine. Threads that are permanently occupied by other code, such as the test runner,
+/// are not counted.
 /// </summary>
 internal sealed class PoolRest
 {
@@ -11,8 +11,8 @@ internal sealed class PoolRest
     private const int SpinLength = 50;
 
     /// <summary>
-    /// The maximum number of 1 ms sleeps. A thread that has just finished its work might be descheduled before it
-    /// reports that.
+    /// The maximum number of 1 ms sleeps while waiting for the thread pool to become idle. A pool thread that has just
+    /// finished its work might be descheduled before it is counted as free.
     /// </summary>
     private const int SleepsMax = 10;
 
@@ -20,8 +20,8 @@ internal sealed class PoolRest
     private bool _isShared;
 
     /// <summary>
-    /// Returns whether the pool is idle. It returns <see langword="false"/> if the pool is busy, or if other tests
-    /// share it and its state is unknown.
+    /// Returns whether the thread pool is idle. It returns <see langword="false"/> if the pool is busy, or if other
+    /// tests share it and its state is unknown.
     /// </summary>
     public bool IsSeen()
     {
@@ -43,8 +43,8 @@ internal sealed class PoolRest
     }
 
     /// <summary>
-    /// Records the number of busy threads as the baseline. Call this method when the test's own work is known to be
-    /// complete.
+    /// Records the current number of busy pool threads as the baseline that counts as idle. Call this method when the
+    /// test's own work is known to be complete.
     /// </summary>
     public void Learn()
     {

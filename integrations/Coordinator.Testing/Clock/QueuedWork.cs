@@ -4,16 +4,21 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts the work that one test has queued for other threads but that is not yet running in the test's execution
-/// context. A pool thread that has dequeued an item can wait a long time for a CPU, and simulated time would otherwise
-/// advance without that item. This class is thread-safe.
+/// Counts the work items that one test has queued for other threads but that are not yet running in the test's
+/// execution context. A pool thread that has dequeued a work item can wait a long time for a CPU, and simulated time
+/// would otherwise advance before that work item runs. This class is thread-safe.
 /// </summary>
 internal sealed class QueuedWork
 {
-    /// <summary>The factor by which a timeout shrinks each time it expires.</summary>
+    /// <summary>
+    /// The factor by which the timeout for waiting for a queued work item shrinks each time it expires.
+    /// </summary>
     private const int PatienceDivisor = 4;
 
-    /// <summary>The maximum number of timeouts to wait while the pool has no thread for the queued work.</summary>
+    /// <summary>
+    /// The maximum number of times that the wait for queued work is repeated while the thread pool has no free thread
+    /// to run that work.
+    /// </summary>
     private const int StarvedWaitsMax = 30;
 
     private static readonly TimeSpan PatienceMin = TimeSpan.FromMilliseconds(1);
@@ -21,8 +26,8 @@ internal sealed class QueuedWork
     private static readonly ConditionalWeakTable<Thread, QueuedWork> OwnThreads = [];
 
     /// <summary>
-    /// Detects the end of an item outside the test's execution context, because the pool then resets the thread's
-    /// context.
+    /// Detects the end of a work item that runs outside the test's execution context. The thread pool resets the
+    /// thread's context after each work item, which triggers this change handler.
     /// </summary>
     private static readonly AsyncLocal<Item?> Running = new(change =>
     {
@@ -44,23 +49,27 @@ internal sealed class QueuedWork
     public QueuedWork() => PoolEvents.Listen();
 
     /// <summary>
-    /// Whether all work that the test has queued was tracked to its end, so that the pool itself need not be inspected.
+    /// Whether every work item that the test has queued was tracked until it ended. If so, the thread pool itself does
+    /// not have to be inspected.
     /// </summary>
     public bool IsComplete => PoolEvents.AreHeard && _queuedPatience == Activity.Patience && _takenPatience == Activity.Patience;
 
-    /// <summary>Records a queued item. It is called on the queuing thread.</summary>
+    /// <summary>Records that a work item was queued to the thread pool. It is called on the queuing thread.</summary>
     public static void Enqueued(long id)
     {
         QueuedWork? owner = Activity.OfCaller?.Queued ?? _taken?.Owner ?? _borrower;
         if (owner is null && !OwnThreads.TryGetValue(Thread.CurrentThread, out owner))
             return;
         Item item = owner.Add(id);
-        // An item that is queued twice at the same time counts once.
+        // If the same work item is already in the queue, count it only once.
         if (!InPool.TryAdd(id, item))
             item.Dispose();
     }
 
-    /// <summary>Records a dequeued item. It is called on the thread that is about to run the item.</summary>
+    /// <summary>
+    /// Records that a work item was dequeued from the thread pool. It is called on the thread that is about to run the
+    /// work item.
+    /// </summary>
     public static void Dequeued(long id)
     {
         Arrived();
@@ -69,8 +78,8 @@ internal sealed class QueuedWork
     }
 
     /// <summary>
-    /// Stops counting the calling thread's item, because its <see cref="Activity"/> now counts the thread or the item
-    /// has ended.
+    /// Stops counting the work item that the calling thread has dequeued, either because the test's
+    /// <see cref="Activity"/> now counts the thread or because the work item has ended.
     /// </summary>
     public static void Arrived()
     {
@@ -78,7 +87,9 @@ internal sealed class QueuedWork
         _taken = null;
     }
 
-    /// <summary>Ends the effect of <see cref="BorrowThread"/>.</summary>
+    /// <summary>
+    /// Stops attributing the work that the calling thread queues to a test, which reverses <see cref="BorrowThread"/>.
+    /// </summary>
     public static void ReturnThread() => _borrower = null;
 
     /// <summary>
@@ -97,7 +108,7 @@ internal sealed class QueuedWork
     /// <summary>Counts work that is queued outside the thread pool, until the result is disposed.</summary>
     public IDisposable Open() => Add(0);
 
-    /// <summary>Counts the calling pool thread until its current item has ended.</summary>
+    /// <summary>Counts the calling thread pool thread as pending work until its current work item has ended.</summary>
     public void CountRest()
     {
         Arrived();
@@ -105,9 +116,10 @@ internal sealed class QueuedWork
     }
 
     /// <summary>
-    /// Blocks until no item is open. Two kinds of items are never reported. A task that its waiter runs inline is never
-    /// dequeued, and an item with an execution context from outside the test never ends. The timeout for each kind
-    /// shrinks whenever it expires.
+    /// Blocks until none of the test's queued work items is pending. The wait has timeouts because two kinds of work
+    /// items are never reported as finished. A task that its waiter runs inline is never dequeued, and the end of a
+    /// work item with an execution context from outside the test is not detected. The timeout for each kind shrinks
+    /// whenever it expires.
     /// </summary>
     public void WaitForRest()
     {

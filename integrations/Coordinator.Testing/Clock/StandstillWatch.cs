@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Detects a test that is waiting for simulated time that is not being advanced, by observing a long period without any
-/// activity.
+/// Detects a test that hangs because it waits for simulated time that nothing is advancing. It reports such a test
+/// after a long period without any activity.
 /// </summary>
 internal sealed class StandstillWatch : IDisposable
 {

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Time.Testing;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// The simulated time of a test, which tracks when the next timer is due. Skipped time passes for the application and
-/// for wall clocks, but not for the cluster and its clients. This class is thread-safe.
+/// The simulated time of a test, which tracks when the next timer is due. A test can also skip time. Skipped time
+/// passes for application code and for wall clocks, but not for the cluster and its clients. This class is thread-safe.
 /// </summary>
 internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTimeProvider(start)
 {
@@ -29,8 +29,8 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
     }
 
     /// <summary>
-    /// Advances time for the application only, so that the cluster's timers keep their remaining time. Call this method
-    /// only while everything is idle.
+    /// Advances time for application code only, so that the timers of the cluster and its clients keep their remaining
+    /// time. Call this method only while all of the test's work is idle.
     /// </summary>
     public void Skip(TimeSpan by)
     {
@@ -45,7 +45,8 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        // The caller might await the timer before it has made any other call to a cluster that the test class created.
+        // Install the counting context here too. If the test class created the cluster, the test method might await
+        // this timer before it makes any other call that installs the context.
         CountedContext.Install(activity);
         return CreateTimer(callback, state, dueTime, period, isClusters: false, activity.Note);
     }
@@ -54,7 +55,9 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
     public ITimer CreateClientTimer(Action callback) =>
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, activity.Note);
 
-    /// <summary>Creates a timer for the cluster's own clock, whose ticks do not count as activity.</summary>
+    /// <summary>
+    /// Creates a timer that drives the cluster's own clock. Its ticks are not recorded as activity of the test.
+    /// </summary>
     public ITimer CreateQuietTimer(Action callback) =>
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, () => { });
 

@@ -1,8 +1,8 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Advances simulated time from one timer to the next. Invariant: a step starts only when all work that the previous
-/// step triggered is idle. The driver uses a dedicated thread, because that work might need all other threads.
+/// Advances simulated time from one timer to the next. Invariant: time advances only when all work that the previous
+/// timer triggered is idle. The driver uses a dedicated thread, because that work might need all other threads.
 /// </summary>
 internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 {
@@ -10,12 +10,15 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// The number of rounds through the thread pool or the test's context without new activity, after which the queues
-    /// are considered empty.
+    /// The number of consecutive probes of the thread pool or the test's synchronization context that must find no new
+    /// activity before their queues are considered empty.
     /// </summary>
     private const int QuietRounds = 4;
 
-    /// <summary>Intervals up to this length are advanced normally instead of being skipped.</summary>
+    /// <summary>
+    /// When a test skips time, gaps between timers up to this length are not skipped. They pass normally, for the
+    /// cluster as well as for application code.
+    /// </summary>
     private static readonly TimeSpan WholeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan QueuePatience = TimeSpan.FromSeconds(1);
@@ -69,13 +72,14 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     public Task AdvanceAsync(TimeSpan by) => RunAsync(settle => Advance(by, settle));
 
     /// <summary>
-    /// Advances time like <see cref="AdvanceAsync"/>, except that the intervals between the application's timers pass
-    /// only for the application.
+    /// Advances time like <see cref="AdvanceAsync"/>, except that the gaps between the application's timers pass only
+    /// for application code and not for the cluster.
     /// </summary>
     public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, settle));
 
     /// <summary>
-    /// Runs the steps in order at one instant of simulated time, waiting after each for the work that it triggers.
+    /// Runs the actions in order without advancing simulated time. After each action, it waits until the work that the
+    /// action triggered is idle.
     /// </summary>
     public Task DoAsync(params Action[] steps) => RunAsync(settle =>
     {
@@ -94,7 +98,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         SynchronizationContext? context = CountedContext.OfFramework;
-        // The caller might have queued work.
+        // Record activity, so that the driver waits for any work that the caller has just queued.
         activity.Note();
         Interlocked.Increment(ref _waiting);
         activity.Excuse();
@@ -111,7 +115,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
             Interlocked.Decrement(ref _waiting);
             done.SetResult();
         }
-        // A timer callback of the test or a replica failed, and the test must see the exception.
+        // A timer callback of the test or a replica threw an exception. Pass it to the test through the returned task.
         catch (Exception e)
         {
             Interlocked.Decrement(ref _waiting);
@@ -141,7 +145,8 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         while (time.GetUtcNow() is var now && now < end)
         {
             DateTimeOffset next = time.NextDue(isApplications: true) is { } due && due < end ? due : end;
-            // A timer that is due soon might depend on the cluster's time, so advance normally.
+            // Skip only long gaps. Code that waits on a short timer might be waiting for the cluster, so let a short
+            // gap pass for the cluster too.
             if (next - now > WholeMax)
                 time.Skip(next - now);
             else
@@ -167,8 +172,13 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         }
     }
 
-    /// <summary>Probes the queues for a test whose queued work cannot be tracked.</summary>
-    /// <returns>Whether the queues are certainly empty. Otherwise several rounds without activity are needed.</returns>
+    /// <summary>
+    /// Checks whether the thread pool and the synchronization context have pending work. This is the fallback for a
+    /// test whose queued work cannot be tracked.
+    /// </summary>
+    /// <returns>
+    /// Whether both queues are certainly empty. Otherwise, several checks without new activity are needed.
+    /// </returns>
     private bool PassThroughQueues(ref SynchronizationContext? context)
     {
         bool isPoolAtRest = _poolRest.IsSeen();
@@ -182,8 +192,9 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     }
 
     /// <summary>
-    /// Waits until the work that was queued earlier has started. On a busy machine, a thread might have dequeued an
-    /// item and be waiting for a CPU, so both threads here yield.
+    /// Queues a probe to the thread pool and waits for it, so that all work that was queued earlier has started. On a
+    /// busy machine, another pool thread might have dequeued a work item and still be waiting for a CPU, so both the
+    /// caller and the probe yield.
     /// </summary>
     private static void PassThroughPool()
     {
@@ -199,7 +210,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         Thread.Yield();
     }
 
-    /// <summary>Sends a probe through a synchronization context.</summary>
+    /// <summary>Posts a probe callback to a synchronization context and waits for it to run.</summary>
     /// <returns>
     /// <see langword="false"/> if the context did not run the probe because the test is blocking its thread.
     /// </returns>

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// A client's command. Invariant: an acquire that has timed out gets its response only after the log has ended its wait
-/// (rule 16).
+/// A client's command that the simulated server is processing. Invariant: an acquire request that has timed out gets
+/// its response only after the replicated log has recorded the end of its wait (safety rule 16).
 /// </summary>
 internal sealed class CommandRequest
 {
@@ -70,7 +70,8 @@ internal sealed class CommandRequest
                 notAcquired.Position = answer.Position;
                 End(notAcquired);
                 break;
-            // The log has not decided yet, so retry the cancel. The acquire's own response reports any other outcome.
+            // The cancellation has not been recorded in the log yet, so retry it. Any other outcome is reported by the
+            // response to the acquire request itself.
             case { Error: ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded }:
                 _group.After(CancelRetryUs, EndWait);
                 break;

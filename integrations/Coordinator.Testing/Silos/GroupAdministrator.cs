@@ -5,8 +5,8 @@ using Coordinator.Replica;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// Handles administrative requests, such as describing the peers and transferring leadership. Only the test determines
-/// the set of peers.
+/// Handles administrative requests in a test cluster, such as describing the peers and transferring leadership.
+/// Requests to add or remove peers are rejected, because the test's options fix the set of peers.
 /// </summary>
 internal static class GroupAdministrator
 {
@@ -50,7 +50,8 @@ internal static class GroupAdministrator
         InstanceReports reports = request.ReportInstance is { } report
             ? group.Instances.Take(report, term, nowMs)
             : group.Instances.Find(request.FindInstances, term, nowMs);
-        // Real silos react to failed instances. In a test cluster, the test does that itself.
+        // Real silos act on reports of application instances that failed with a rollout. A test cluster leaves that to
+        // the test, so discard those reports.
         reports.Failed.Clear();
         return new ClusterAnswer { Instances = reports };
     }

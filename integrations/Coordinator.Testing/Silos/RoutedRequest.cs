@@ -5,13 +5,16 @@ namespace Coordinator.Testing.Silos;
 
 internal interface IRoutedRequest
 {
-    /// <summary>Notifies the request that some silos can no longer reach each other.</summary>
+    /// <summary>
+    /// Notifies the request that a silo has crashed or been partitioned, so that the leader that it was sent to might
+    /// be unreachable.
+    /// </summary>
     void LeaderLost();
 }
 
 /// <summary>
 /// A request that a silo forwards to the leader, waiting for an election if there is no leader. Invariant: a request
-/// that might have been proposed is never proposed again (rule 15).
+/// that might have been proposed is never proposed again (safety rule 15).
 /// </summary>
 /// <param name="submit">Submits the request to the leader's replica.</param>
 /// <param name="refuse">Creates an error response.</param>
@@ -83,7 +86,8 @@ internal sealed class RoutedRequest<TAnswer>(
             End(answer);
             return;
         }
-        // Another silo might become the leader later in this same instant.
+        // Retry at the same simulated instant, because another silo might be just about to become the leader. If the
+        // same silo rejects the request twice, wait before retrying.
         if (_refused == leader)
             group.After(RetryUs, Ask);
         else

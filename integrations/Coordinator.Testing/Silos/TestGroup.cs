@@ -18,7 +18,10 @@ internal sealed class TestGroup : IDisposable
 {
     private const long TickUs = 50_000;
 
-    /// <summary>The interval between the followers' campaigns after a leader fails, as in the real hosts.</summary>
+    /// <summary>
+    /// After a leader fails, the followers start election campaigns one after another at this interval, as in a real
+    /// cluster.
+    /// </summary>
     private const long CampaignTurnUs = 150_000;
 
     private const int TurnsMax = 1_000_000;
@@ -66,12 +69,15 @@ internal sealed class TestGroup : IDisposable
 
     public static string EndpointOf(int silo) => $"http://{TestSilo.NameOf(silo)}:7400";
 
-    /// <summary>Runs an action on the silos and processes all of its consequences.</summary>
+    /// <summary>
+    /// Runs an action on the simulated silos, and then runs the silos until they have processed all resulting messages.
+    /// </summary>
     public void Do(Action action)
     {
         lock (_gate)
         {
-            // The call is reentrant when a response closes a connection.
+            // This method is called reentrantly when delivering a response closes a connection. The outer call then
+            // does the processing.
             if (_isWorking)
             {
                 action();
@@ -133,7 +139,8 @@ internal sealed class TestGroup : IDisposable
         LoseRequests();
         if (!led)
             return;
-        // The closed links notify the other silos immediately.
+        // In a real cluster, the other silos notice the leader's crash immediately because their connections to it
+        // close. Simulate that here.
         int turn = 0;
         foreach (TestSilo silo in Silos.Where(silo => silo.Machine is not null && !silo.IsCutOff))
         {
@@ -170,7 +177,9 @@ internal sealed class TestGroup : IDisposable
 
     public void After(long delayUs, Action action) => _alarms.Enqueue(action, (NowUs + delayUs, _alarmsSet++));
 
-    /// <summary>Queues an action to run at the current instant, after all other work.</summary>
+    /// <summary>
+    /// Queues an action to run at the current simulated time, after the silos have processed all other pending work.
+    /// </summary>
     public void Afterwards(Action action) => _afterwards.Enqueue(action);
 
     public void LoseAnswers(int count)
@@ -195,8 +204,8 @@ internal sealed class TestGroup : IDisposable
         silos.Where(silo => silo.IsLeader).MaxBy(silo => silo.Machine!.Raft.Term.Value);
 
     /// <summary>
-    /// Creates the initial storage as a real bootstrap does. The log index and revision start at the current time, so
-    /// that tokens are as large as in production.
+    /// Creates the initial storage of each peer, as bootstrapping a real cluster does. The log index and revision start
+    /// at the current time, so that fencing tokens are as large as in production.
     /// </summary>
     private static IEnumerable<MemoryRow> RowsOf(Guid clusterId, int silos, DateTimeOffset now)
     {
@@ -249,7 +258,10 @@ internal sealed class TestGroup : IDisposable
         _timer.Change(TimeSpan.FromMicroseconds(Math.Max(dueUs - NowUs, 1)), Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Returns the next deferred action or due alarm, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// Returns the next queued action or the next scheduled action that is due, or <see langword="null"/> if there is
+    /// none.
+    /// </summary>
     private Action? TakeDue()
     {
         if (_afterwards.TryDequeue(out Action? next))

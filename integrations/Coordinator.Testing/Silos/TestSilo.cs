@@ -5,8 +5,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// A silo with one peer, which is a real replica over in-memory storage that survives crashes. The effects of each
-/// replica turn are executed immediately.
+/// A simulated silo that hosts one peer. The peer is a real replica over in-memory storage that survives simulated
+/// crashes. The replica's writes and messages are executed immediately.
 /// </summary>
 internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
 {
@@ -65,7 +65,7 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
             connection.Flush();
     }
 
-    /// <summary>Runs one replica turn.</summary>
+    /// <summary>Passes all pending inputs to the replica and executes the resulting effects.</summary>
     /// <returns><see langword="false"/> if the silo had nothing to do.</returns>
     public bool TakeTurn(bool isTick)
     {

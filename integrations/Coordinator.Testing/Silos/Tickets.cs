@@ -4,10 +4,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Testing.Silos;
 
-/// <summary>
-/// A command for a replica, with the callback for its response. The other types in this file do the same for other
-/// requests.
-/// </summary>
+/// <summary>A command that is submitted to a replica, together with the callback that receives its response.</summary>
 internal sealed class CommandCall(Command command, Action<CommandAnswer> answered) : CommandTicket(command, command.ToByteArray())
 {
     public void Answer(CommandAnswer answer) => answered(answer);

@@ -3,7 +3,7 @@ using Coordinator.Benchmarks.Etcd;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Compares Coordinator with etcd and with plain PostgreSQL techniques on one machine in one run. The contenders
+/// Compares Coordinator with etcd and with plain PostgreSQL techniques on one machine in one run. The measured systems
 /// alternate within each round, so that background load affects them equally.
 /// </summary>
 internal sealed class CompareCommand
@@ -63,8 +63,8 @@ internal sealed class CompareCommand
                 await using EtcdCluster etcd = await EtcdCluster.StartAsync(_stopped);
                 SiloContender coordinator = new(silos, host);
                 EtcdContender rival = new(etcd);
-                // The .NET JIT recompiles hot code while a process serves its first requests, whereas etcd is
-                // precompiled.
+                // Only the silos need a warm-up, because the .NET JIT recompiles hot code while a process serves its
+                // first requests. etcd is precompiled.
                 _progress.Begin("warming up the silos");
                 foreach (Row row in WarmUpRows)
                     await Measurement.WarmUpAsync(coordinator, row, _options.WarmUp / WarmUpRows.Length, _stopped);
@@ -77,7 +77,8 @@ internal sealed class CompareCommand
             foreach (Row row in _options.Rows.Where(row => row.Baseline))
                 await AddAsync(row, () => MeasureAloneAsync(row, postgres));
             areBaselinesDone = true;
-            // Baseline rows do not depend on the host, so nothing remains to be measured.
+            // If only PostgreSQL baseline benchmarks were selected, skip the remaining hosts, because those results do
+            // not depend on the host.
             if (_options.Rows.All(row => row.Baseline))
                 break;
         }
@@ -90,7 +91,8 @@ internal sealed class CompareCommand
         List<(Figures, Figures)> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
         {
-            // Alternate the order, because the second contender inherits the disk state of the first.
+            // Alternate which system is measured first, because the second one is affected by the disk activity of the
+            // first.
             IContender[] order = round % 2 == 0 ? [coordinator, etcd] : [etcd, coordinator];
             Dictionary<IContender, Figures> figures = [];
             foreach (IContender contender in order)
@@ -116,7 +118,10 @@ internal sealed class CompareCommand
         return figures;
     }
 
-    /// <summary>Measures one row. A failure is reported and does not stop the other rows.</summary>
+    /// <summary>
+    /// Runs one benchmark, which is one row of the report. A failure is reported and does not stop the other
+    /// benchmarks.
+    /// </summary>
     private async Task AddAsync(Row row, Func<Task<RowResult>> measure)
     {
         try
@@ -136,7 +141,7 @@ internal sealed class CompareCommand
     }
 
     /// <summary>
-    /// Writes the output files. It is called after each row, so that a canceled run keeps its partial results.
+    /// Writes the output files. It is called after each benchmark, so that a canceled run keeps its partial results.
     /// </summary>
     private void Write()
     {

@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Runs the benchmark rows against a three-member etcd cluster.</summary>
+/// <summary>Runs the benchmarks against a three-member etcd cluster.</summary>
 internal sealed class EtcdContender(EtcdCluster cluster) : IContender
 {
     public string Name => "etcd";
@@ -62,7 +62,8 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":
                 List<long> renewed = [];
-                // Grant in batches, because etcd rejects requests while more than 5,000 are waiting to be applied.
+                // Create the leases in batches, because etcd rejects requests while more than 5,000 are waiting to be
+                // applied.
                 foreach (int[] loops in Enumerable.Range(0, row.Loops).Chunk(1_000))
                     renewed.AddRange(await Task.WhenAll(loops.Select(loop => ClientOf(loop).GrantLeaseAsync(cancellationToken))));
                 EtcdKeepAlives[] streams = [.. clients.Select(client => new EtcdKeepAlives(client))];

@@ -1,6 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>The results of one contender for one row, either from one round or as the medians of all rounds.</summary>
+/// <summary>
+/// The results of one benchmark for one measured system, either from one round or as the medians of all rounds.
+/// </summary>
 internal sealed record Figures
 {
     public required double OpsPerSecond { get; init; }

@@ -1,6 +1,6 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A running system on which benchmark rows are measured.</summary>
+/// <summary>A running system that the benchmarks measure, such as Coordinator, etcd or PostgreSQL.</summary>
 internal interface IContender
 {
     string Name { get; }

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Formats the results as JSON, with one element per row, worker count and host.</summary>
+/// <summary>Formats the results as JSON, with one element per benchmark, worker count and host.</summary>
 internal static class JsonReport
 {
     private static readonly JsonSerializerOptions Options = new(JsonSerializerDefaults.Web)

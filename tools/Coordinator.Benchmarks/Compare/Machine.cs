@@ -9,7 +9,9 @@ namespace Coordinator.Benchmarks.Compare;
 /// </summary>
 internal static class Machine
 {
-    /// <summary>Returns the reason why the rows cannot be measured on this machine, or an empty string.</summary>
+    /// <summary>
+    /// Returns the reason why the benchmarks cannot run on this machine, or an empty string if they can.
+    /// </summary>
     public static string Problem(IReadOnlyList<Row> rows) =>
         !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
         : rows.Any(row => !row.Baseline) && !HasEtcd

@@ -23,7 +23,7 @@ internal static class Measurement
         await RunLoopsAsync(workload, row.Loops, duration, cancellationToken);
     }
 
-    /// <summary>Prepares, warms up and measures one row.</summary>
+    /// <summary>Prepares, warms up and measures one benchmark.</summary>
     /// <exception cref="InvalidOperationException">No operation succeeded.</exception>
     public static async Task<Figures> RunAsync(IContender contender, Row row, TimeSpan duration, CancellationToken cancellationToken)
     {
@@ -69,7 +69,7 @@ internal static class Measurement
         };
     }
 
-    /// <summary>Returns the contender's processes, followed by the benchmark process.</summary>
+    /// <summary>Returns the processes of the measured system, followed by the benchmark's own process.</summary>
     private static ProcessGroup[] Processes(IContender contender) =>
         [.. contender.FindProcesses(), new ProcessGroup("client", [[Environment.ProcessId]])];
 

@@ -4,8 +4,9 @@ using System.Text;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Draws latency versus throughput on logarithmic axes. Each row with several worker counts gets one SVG with a line
-/// per contender. The p50 line is solid, the p99 line is dashed, and each point is labeled with its worker count.
+/// Draws latency versus throughput on logarithmic axes. Each benchmark that ran with several worker counts gets one SVG
+/// file, with lines for each measured system. The p50 line is solid, the p99 line is dashed, and each point is labeled
+/// with its worker count.
 /// </summary>
 internal static class Plots
 {
@@ -84,8 +85,8 @@ internal static class Plots
     }
 
     /// <summary>
-    /// Returns one line per contender. etcd is measured once per host, and its line uses the results from the first
-    /// host.
+    /// Returns one plot line per measured system. etcd is measured again for each Coordinator host, and its line uses
+    /// the results from the run with the first host.
     /// </summary>
     private static IEnumerable<Line> LinesOf(IReadOnlyList<RowResult> results)
     {

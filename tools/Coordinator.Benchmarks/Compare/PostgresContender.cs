@@ -4,8 +4,9 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Compare;
 
 /// <summary>
-/// Measures plain PostgreSQL on the servers of the idle silos. The lock rows measure common PostgreSQL lock techniques
-/// on one server. The append row writes to all servers and measures the lower bound for a replicated write.
+/// Benchmarks plain PostgreSQL, using the PostgreSQL servers of the silos while the silos are idle. The lock benchmarks
+/// measure common PostgreSQL lock techniques on one server. The append benchmark writes to all servers and measures the
+/// lower bound for a replicated write.
 /// </summary>
 internal sealed class PostgresContender(PostgresServer[] servers) : IContender
 {

@@ -28,7 +28,8 @@ internal sealed record Row(string Name, int Workers)
     public static IEnumerable<string> Names => All.Select(row => row.Name).Distinct();
 
     /// <summary>
-    /// The number of tasks that run the operation. It is one per worker, except that all watchers share one.
+    /// The number of concurrent tasks that run the operation. There is one task per worker, except in the watch
+    /// benchmark, where a single task makes the changes for all watchers.
     /// </summary>
     public int Loops { get; init; } = Workers;
 
@@ -37,10 +38,10 @@ internal sealed record Row(string Name, int Workers)
     /// </summary>
     public int Connections { get; init; } = (Workers + WorkersOfConnection - 1) / WorkersOfConnection;
 
-    /// <summary>Whether the row is measured only on plain PostgreSQL.</summary>
+    /// <summary>Whether this benchmark is a baseline that is measured only on plain PostgreSQL.</summary>
     public bool Baseline { get; init; }
 
-    /// <summary>The size of the value that a put stores.</summary>
+    /// <summary>The size in bytes of the value that each write stores.</summary>
     public int ValueBytes => Name switch
     {
         "put-1k" => 1024,

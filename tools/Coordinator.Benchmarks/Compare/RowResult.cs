@@ -1,6 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>The median results of a row. A baseline row has only PostgreSQL results and no host.</summary>
+/// <summary>
+/// The median results of one benchmark. A baseline benchmark has only PostgreSQL results and no host.
+/// </summary>
 /// <param name="Ratio">
 /// The median over all rounds of Coordinator's throughput divided by etcd's throughput in the same round.
 /// </param>

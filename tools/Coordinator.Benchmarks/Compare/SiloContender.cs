@@ -3,7 +3,7 @@ using Coordinator.Client;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Runs the benchmark rows against three silos through the .NET client.</summary>
+/// <summary>Runs the benchmarks against three silos through the .NET client.</summary>
 internal sealed class SiloContender(SiloCluster cluster, string host) : IContender
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

@@ -36,7 +36,7 @@ internal static class SiloKeepAlives
             throw new InvalidOperationException($"A keep-alive failed: {answer}");
     }
 
-    /// <summary>Ends a session on disposal, so that it does not outlive the row.</summary>
+    /// <summary>Ends a session on disposal, so that the session does not affect later benchmarks.</summary>
     private sealed class Opened(WireConnection connection, long id) : IAsyncDisposable
     {
         public async ValueTask DisposeAsync() => await connection.AskAsync(

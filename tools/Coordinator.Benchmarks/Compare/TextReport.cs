@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Formats the results as a text table, with one line per contender of each row.</summary>
+/// <summary>Formats the results as a text table, with one line per benchmark and measured system.</summary>
 internal static class TextReport
 {
     private static readonly string[] Processes = ["silos", "PostgreSQL", "etcd", "client"];

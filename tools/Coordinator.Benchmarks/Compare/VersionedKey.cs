@@ -1,6 +1,8 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A key that one loop updates with compare-and-set, tracking the version of its last update.</summary>
+/// <summary>
+/// A key that one benchmark worker updates with compare-and-set. The version of the last update is cached.
+/// </summary>
 /// <param name="read">Returns the key's version, or 0 if the key does not exist.</param>
 /// <param name="change">Updates the key from the given version and returns the new version.</param>
 internal sealed class VersionedKey(Func<Task<long>> read, Func<long, Task<long>> change)

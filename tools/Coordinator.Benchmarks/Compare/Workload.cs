@@ -1,7 +1,7 @@
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>A row that is prepared to run on one contender, with its connections and data in place.</summary>
-/// <param name="operation">The measured operation, which receives the index of the calling loop.</param>
+/// <summary>A benchmark that is ready to run on one measured system, with its connections and data in place.</summary>
+/// <param name="operation">The measured operation, which receives the index of the calling worker.</param>
 /// <param name="resources">The resources to dispose afterward, in reverse order.</param>
 internal sealed class Workload(Func<int, Task> operation, IEnumerable<IAsyncDisposable> resources) : IAsyncDisposable
 {

@@ -50,8 +50,8 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         return application;
     }
 
-    /// <summary>Sends a command to the application.</summary>
-    /// <returns>The application's response, without a timeout.</returns>
+    /// <summary>Sends a command to the application and waits for the response without a timeout.</summary>
+    /// <returns>The application's response.</returns>
     public async Task<string> AskAsync(string order)
     {
         await _process.StandardInput.WriteLineAsync(order);

@@ -6,7 +6,8 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// An application instance in its own process. It reads one command per line and writes one line per event.
+/// A sample application instance that the lock benchmark runs as a child process. It reads one command per line from
+/// standard input and writes one line per event to standard output.
 /// </summary>
 internal static class LockApplication
 {
@@ -65,8 +66,8 @@ internal static class LockApplication
     }
 
     /// <summary>
-    /// Performs the write that the lock protects. If there is a fencing token, the table rejects it when it is lower
-    /// than the highest one seen.
+    /// Performs the write that the lock protects. If the lock has a fencing token, the write is rejected when that
+    /// token is lower than the highest token stored in the row.
     /// </summary>
     private static async Task<bool> WriteAsync(NpgsqlDataSource database, long? token)
     {
@@ -76,7 +77,7 @@ internal static class LockApplication
         return await write.ExecuteNonQueryAsync() == 1;
     }
 
-    /// <summary>Measures acquire and release, with one uncontended lock per worker.</summary>
+    /// <summary>Measures how fast locks are acquired and released, with one uncontended lock per worker.</summary>
     private static async Task<string> MeasureAsync(LockKind kind, int workers, int seconds)
     {
         long endsAt = Stopwatch.GetTimestamp() + (seconds * Stopwatch.Frequency);

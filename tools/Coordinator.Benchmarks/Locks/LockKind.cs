@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Benchmarks.Locks;
 
-/// <summary>A lock implementation, as an application would use it.</summary>
+/// <summary>One of the lock implementations that the benchmark compares, used as an application would use it.</summary>
 internal abstract class LockKind : IAsyncDisposable
 {
     public const string DistributedLock = "DistributedLock.Postgres";
@@ -85,7 +85,7 @@ internal abstract class LockKind : IAsyncDisposable
 /// <summary>An acquired lock.</summary>
 /// <param name="Token">The fencing token, or <see langword="null"/> if this lock kind has none.</param>
 /// <param name="Lost">
-/// Returns the lost token. It is a function because DistributedLock monitors the connection only after the token is
-/// requested.
+/// Returns the cancellation token that signals the loss of the lock. It is a function because DistributedLock starts
+/// monitoring the connection only when that token is requested.
 /// </param>
 internal sealed record HeldLock(IAsyncDisposable Handle, long? Token, Func<CancellationToken> Lost);

@@ -10,7 +10,10 @@ namespace Coordinator.Benchmarks.Locks;
 /// <param name="befall">Injects the failure. It receives the holder's process.</param>
 internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befall)
 {
-    /// <summary>The maximum wait for the lock, which exceeds the grace period after data loss.</summary>
+    /// <summary>
+    /// The maximum time to wait for the lock. It exceeds the grace period for which Coordinator grants no locks after
+    /// data loss.
+    /// </summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(100);
 
     private static readonly TimeSpan ToldMax = TimeSpan.FromSeconds(30);
@@ -37,7 +40,7 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befa
         };
     }
 
-    /// <summary>The command with which the holder acquires the lock.</summary>
+    /// <summary>The command that is sent to the holder's process to make it acquire the lock.</summary>
     private string Order { get; init; } = "hold";
 
     /// <summary>Runs before the lock is acquired.</summary>

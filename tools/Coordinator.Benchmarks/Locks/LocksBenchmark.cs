@@ -5,8 +5,8 @@ using Npgsql;
 namespace Coordinator.Benchmarks.Locks;
 
 /// <summary>
-/// Compares the speed, resource use and failure behavior of the same lock with DistributedLock.Postgres, with
-/// Coordinator inside the application, and with a dedicated cluster.
+/// Compares the speed, resource use and failure behavior of three lock implementations: DistributedLock.Postgres,
+/// Coordinator running inside the application, and a dedicated Coordinator cluster.
 /// </summary>
 internal static class LocksBenchmark
 {
@@ -62,8 +62,8 @@ internal static class LocksBenchmark
             for (int turn = 0; turn < LockKind.All.Length; turn++)
             {
                 string kind = LockKind.All[(round + turn) % LockKind.All.Length];
-                // With Coordinator inside the application, the first instance is the primary instance. The second
-                // instance is measured.
+                // Start two application instances and measure the second. When Coordinator runs inside the application,
+                // the first one becomes the primary instance, which serves the locks.
                 await using ApplicationProcess first = await ApplicationProcess.StartAsync(kind, locksOf(kind), database);
                 await using ApplicationProcess second = await ApplicationProcess.StartAsync(kind, locksOf(kind), database);
                 // Warm up, so that JIT compilation is not measured.

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// One in-process group with a peer in each of several databases. It runs the full peer logic without clients or
-/// network links.
+/// One in-process Raft group, with each peer in its own database. It runs the full peer logic without clients or
+/// network connections.
 /// </summary>
 internal sealed class GroupInMemory : IAsyncDisposable
 {

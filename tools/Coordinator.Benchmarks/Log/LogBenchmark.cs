@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// Compares the replicated log with its baseline. It measures the maximum append rate of three PostgreSQL servers, the
-/// rate of a group of three peers on them, and the table sizes.
+/// Compares the throughput of the replicated log with that of plain PostgreSQL. It measures the maximum append rate of
+/// three PostgreSQL servers, the rate of a group of three peers on those servers, and the table sizes.
 /// </summary>
 internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 {
@@ -18,7 +18,9 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 
     private const int Parts = 10;
 
-    /// <summary>The divisor for the number of entries in each trial run that selects the worker count.</summary>
+    /// <summary>
+    /// Each trial run that selects the best worker count writes the total number of entries divided by this value.
+    /// </summary>
     private const int TrialShare = 40;
 
     private const double Mebibyte = 1 << 20;
@@ -62,7 +64,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
         await MeasureGroupAsync(group, databases, floor);
     }
 
-    /// <summary>Measures the baseline append rate.</summary>
+    /// <summary>Measures the baseline append rate of PostgreSQL without replication.</summary>
     /// <returns>The number of entries per second with the largest batch size.</returns>
     private async Task<double> MeasureFloorAsync(BenchmarkServers servers)
     {
@@ -76,7 +78,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
     {
         BareLog[] logs = await Task.WhenAll(databases.Select(one => BareLog.CreateAsync(one, stopped)));
         await using ParallelDisposal closed = new(logs);
-        Console.WriteLine($"\n{Peers} servers alone\n{"batch",9} {"entries/s",10}");
+        Console.WriteLine($"\n{Peers} PostgreSQL servers without replication (baseline)\n{"batch",9} {"entries/s",10}");
         byte[] data = Put(0).ToByteArray();
         double last = 0;
         foreach (int batch in Batches)
@@ -90,7 +92,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
 
     private async Task MeasureGroupAsync(GroupInMemory group, string[] databases, double floor)
     {
-        Console.WriteLine($"\na group of {Peers} peers on them\n{"workers",9} {"entries/s",10} {"of the floor",13}");
+        Console.WriteLine($"\na group of {Peers} peers on the same servers\n{"workers",9} {"entries/s",10} {"of baseline",13}");
         GroupGateway leader = await group.LeaderAsync(stopped);
         // The first run warms up the JIT compiler.
         await PutAsync(leader, Workers[^1], entries / TrialShare);
@@ -102,7 +104,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
             Console.WriteLine($"{workers,9} {rate,10:F0} {rate / floor,13:P0}");
             (best, highest) = rate > highest ? (workers, rate) : (best, highest);
         }
-        Console.WriteLine($"\nwith {best} workers\n{"entries",9} {"entries/s",10} {"of the floor",13} {"MiB a peer",11} {"times what is kept",19}");
+        Console.WriteLine($"\nwith {best} workers\n{"entries",9} {"entries/s",10} {"of baseline",13} {"MiB/peer",11} {"size / needed size",19}");
         for (int i = 1; i <= Parts; i++)
         {
             double rate = await PutAsync(leader, best, entries / Parts);
@@ -130,7 +132,7 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
             {
                 CommandAnswer answer = await leader.ExecuteAsync(Put(i), stopped);
                 if (answer.Result.Error != ErrorCode.Ok)
-                    throw new InvalidOperationException($"A put was rejected: {answer.Message}");
+                    throw new InvalidOperationException($"A write was rejected: {answer.Message}");
             }
         })));
         return count / Stopwatch.GetElapsedTime(startedAt).TotalSeconds;

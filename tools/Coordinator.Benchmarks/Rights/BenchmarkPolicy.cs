@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams and gets the
-/// permissions that it uses from the last role, because an earlier match would be unrealistically cheap.
+/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams. The permissions
+/// that it uses come from the last role in the policy, because matching an earlier role would be unrealistically cheap.
 /// </summary>
 internal static class BenchmarkPolicy
 {

@@ -4,8 +4,8 @@ using Coordinator.Silo.Hosting;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// The security configuration of a benchmark cluster, which can have TLS for clients and between silos, access control,
-/// both or neither.
+/// The security configuration of a benchmark cluster. TLS and access control can be enabled independently. TLS covers
+/// both client connections and connections between silos.
 /// </summary>
 internal sealed class ClusterSecurity : IDisposable
 {

@@ -4,8 +4,9 @@ using Coordinator.Client;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// Measures how nine tenants are affected by a tenth that sends 100 times its share, on clusters with and without the
-/// <c>RequestsPerSecond</c> quota. Calm and greedy periods alternate, so that background load affects them equally.
+/// Measures how nine tenants are affected by a tenth tenant that sends 100 times as many requests, on clusters with and
+/// without the <c>RequestsPerSecond</c> quota. Periods with and without that overload alternate, so that background
+/// load affects them equally.
 /// </summary>
 internal static class FairnessBenchmark
 {
@@ -50,7 +51,8 @@ internal static class FairnessBenchmark
                 for (int turn = 0; turn < sides.Length; turn++)
                 {
                     int i = (round + turn) % sides.Length;
-                    // Alternate the order, because the second run inherits the database state of the first.
+                    // Alternate whether the normal or the overloaded period runs first, because the second period is
+                    // affected by the database activity of the first.
                     bool isCalmFirst = round / sides.Length % 2 == 0;
                     Slices first = await sides[i].MeasureAsync(!isCalmFirst, stopped), second = await sides[i].MeasureAsync(isCalmFirst, stopped);
                     rounds[i].Add(isCalmFirst ? (first, second) : (second, first));
@@ -79,7 +81,8 @@ internal static class FairnessBenchmark
     }
 
     /// <summary>
-    /// The latency of the nine normal tenants, and the served and rejected request rates of the tenth.
+    /// The results of one measurement period: the latency of the nine normal tenants, and the rates at which the
+    /// requests of the tenth tenant were served and rejected.
     /// </summary>
     private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RefusedPerSecond);
 

@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// Writes values at a fixed rate regardless of the responses. It uses the raw wire protocol, because the .NET client
-/// backs off after a rejection.
+/// A tenant that writes values at a fixed rate, even when its requests are rejected. It uses the raw wire protocol,
+/// because the .NET client backs off after a rejection.
 /// </summary>
 internal sealed class GreedyTenant : IAsyncDisposable
 {

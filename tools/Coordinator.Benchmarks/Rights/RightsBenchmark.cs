@@ -12,8 +12,8 @@ internal static class RightsBenchmark
     private static readonly TimeSpan Slice = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The warm-up time for both clusters. TLS and access control add code to JIT-compile, which would otherwise be
-    /// counted as their cost.
+    /// The warm-up time for both clusters. Without a warm-up, the JIT compilation of the TLS and access control code
+    /// would be counted as part of their cost.
     /// </summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(60);
 
@@ -47,7 +47,7 @@ internal static class RightsBenchmark
         SiloContender[] contenders = [new(open, "open"), new(closed, "closed")];
         foreach (Row row in Rows)
             await Task.WhenAll(contenders.Select(contender => Measurement.WarmUpAsync(contender, row, WarmUp / Rows.Length, stopped)));
-        string with = isEncrypted && asksWhoCalls ? "TLS and rights" : isEncrypted ? "TLS" : "rights";
+        string with = isEncrypted && asksWhoCalls ? "TLS and access control" : isEncrypted ? "TLS" : "rights";
         Console.WriteLine($"{(isOrleans ? "Orleans" : "cluster")} host, medians of {RoundsOfRow} rounds; ratio: with {with} / open");
         Console.WriteLine(
             $"{"row",-10}{"workers",8} {"open: ops/s",12}{"p50 ms",8}{"p99 ms",8} {"closed: ops/s",14}{"p50 ms",8}{"p99 ms",8} "

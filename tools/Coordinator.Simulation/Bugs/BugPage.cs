@@ -4,10 +4,12 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>Parses the planted bugs in a Markdown page.</summary>
+/// <summary>
+/// Parses a Markdown page that defines planted bugs, which are deliberate bugs that the simulator must detect.
+/// </summary>
 /// <remarks>
-/// Each bug has a heading with its name, and a line with the broken rule, the seed and the detecting invariant. It also
-/// has either a source diff or, for the simulated storage, the name of a switch.
+/// Each bug has a heading with its name, and a line with the broken safety rule, the seed and the invariant that
+/// detects it. It also has either a source diff or, for a bug in the simulated storage, the name of a switch.
 /// </remarks>
 internal static partial class BugPage
 {

@@ -4,8 +4,8 @@ using System.Runtime.Loader;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// Loads the assemblies that contain a planted bug, and the repository's assemblies that depend on them, in a separate
-/// load context. Unaffected assemblies are shared with the default context.
+/// Loads recompiled assemblies that contain a deliberately planted bug into a separate load context, together with the
+/// repository's assemblies that depend on them. Unaffected assemblies are shared with the default context.
 /// </summary>
 internal sealed class PlantedAssemblies : AssemblyLoadContext
 {

@@ -13,11 +13,12 @@ internal sealed record PlantedBug
 
     public string Name { get; init; } = "none";
 
-    /// <summary>The rule that the bug breaks.</summary>
+    /// <summary>The safety rule that the bug breaks.</summary>
     public string Rule { get; init; } = "";
 
     /// <summary>
-    /// The invariants of which one must detect the bug. A violation of any other invariant does not count.
+    /// The names of the invariants that are expected to detect the bug. The bug counts as detected only if one of them
+    /// is violated.
     /// </summary>
     public IReadOnlyList<string> NoticedBy { get; init; } = [];
 
@@ -28,12 +29,14 @@ internal sealed record PlantedBug
     public IReadOnlyList<SourceChange> Changes { get; init; } = [];
 
     /// <summary>
-    /// The switches for a bug in the simulated storage. The comparison with PostgreSQL plants these bugs too.
+    /// The switches that enable this bug if it is in the simulated storage instead of the product's source. The tests
+    /// that compare the simulated storage with PostgreSQL use these switches too.
     /// </summary>
     public StoragePlants Storage { get; init; } = StoragePlants.None;
 
     /// <summary>
-    /// Whether only the client histories are checked, to test whether they are sufficient to detect the bug.
+    /// Whether only the checks of the client histories run, without the invariants that inspect the servers. This tests
+    /// whether the bug is visible to clients alone.
     /// </summary>
     public bool IsJudgedByHistoriesAlone { get; init; }
 

@@ -3,11 +3,11 @@ using Coordinator.Simulation.Running;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>
-/// The simulator with a planted bug. For a source change, the affected code is recompiled and loaded in a separate
-/// context. That context has its own copies of the repository's types, so only base class library types can cross the
-/// boundary.
-/// </summary>
+/// <summary>A build of the simulator that contains a deliberately planted bug.</summary>
+/// <remarks>
+/// For a source change, the affected code is recompiled and loaded into a separate assembly load context. That context
+/// has its own copies of the repository's types, so only base class library types can be passed to and from it.
+/// </remarks>
 internal sealed class PlantedProgram
 {
     private readonly PlantedBug _bug;
@@ -34,7 +34,9 @@ internal sealed class PlantedProgram
     public (ulong? Seed, string Invariant) Hunt(long limit) =>
         Its(HuntHere)(_bug.Name, _bug.Seed, [.. _bug.NoticedBy], _bug.IsJudgedByHistoriesAlone, limit);
 
-    /// <summary>Returns the equivalent of a static method in the context that contains the bug.</summary>
+    /// <summary>
+    /// Returns a delegate for the same static method in the assembly load context that contains the planted bug.
+    /// </summary>
     public T Its<T>(T method)
         where T : Delegate
     {

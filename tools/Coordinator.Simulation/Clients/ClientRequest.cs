@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client's request, which is retried with the same request ID until it has a final response (rule 14).
+/// A client's request, which is retried with the same request ID until it has a final response (safety rule 14).
 /// </summary>
 internal sealed class ClientRequest
 {
@@ -18,15 +18,15 @@ internal sealed class ClientRequest
     public ClientSession? Session { get; init; }
 
     /// <summary>
-    /// Whether the request can be retried. A command without a session is proposed at most once (rule 15).
+    /// Whether the request can be retried. A command without a session is proposed at most once (safety rule 15).
     /// </summary>
     public bool IsRepeatable { get; init; } = true;
 
     public required SentTime FirstSent { get; init; }
 
     /// <summary>
-    /// The highest index that was known to be complete when a read started. The response must not reflect an earlier
-    /// index.
+    /// The highest log index that was known to be committed and applied when a read started. The response must not
+    /// reflect an earlier index.
     /// </summary>
     public long FloorIndex { get; init; }
 
@@ -38,12 +38,15 @@ internal sealed class ClientRequest
     public bool IsDone { get; set; }
 
     /// <summary>
-    /// Whether a cancellation that releases the grant is in flight, in which case a grant received now may already be
-    /// gone.
+    /// Whether the client has sent a cancellation that also releases the lock if it was granted. A grant that arrives
+    /// after that may already have been released.
     /// </summary>
     public bool IsGivenBack { get; set; }
 
-    /// <summary>Whether a grant was received during the cancellation. After that, the request can only end.</summary>
+    /// <summary>
+    /// Whether the acquire request was granted while its cancellation was in flight. The client then only waits for the
+    /// cancellation to complete.
+    /// </summary>
     public bool WasGranted { get; set; }
 
     /// <summary>

@@ -4,7 +4,7 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>
 /// A client's view of its session. After <see cref="DeadlineUs"/> on its own clock, the client considers all of the
-/// session's grants lost, regardless of any messages (rule 13).
+/// session's grants lost, regardless of any messages (safety rule 13).
 /// </summary>
 internal sealed class ClientSession(long id, long ttlUs)
 {
@@ -32,8 +32,8 @@ internal sealed class ClientSession(long id, long ttlUs)
     public int OpenRequests => _openRequests.Count;
 
     /// <summary>
-    /// The maximum number of results that the group can be storing for this session, including requests that are
-    /// already complete.
+    /// The maximum number of request results that the group can currently be storing for this session. It counts all
+    /// requests from the oldest open one on, including those that have completed.
     /// </summary>
     public long Window => _lastRequestId + 1 - AnsweredBelow;
 

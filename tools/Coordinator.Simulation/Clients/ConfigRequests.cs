@@ -7,12 +7,14 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>
 /// Generates a client's random configuration requests, including conditional writes and reads of past revisions. The
-/// allowed operations depend on the key's family (<see cref="KeyFamilies"/>). Every written value is unique, so a
+/// allowed operations depend on the key's prefix (see <see cref="KeyFamilies"/>). Every written value is unique, so a
 /// duplicate execution is detectable.
 /// </summary>
 internal sealed class ConfigRequests(World world, int client, Prng random)
 {
-    /// <summary>The last observed entry of each key, from which conditions are built.</summary>
+    /// <summary>
+    /// The last observed entry of each key, which supplies the expected versions and values for conditional writes.
+    /// </summary>
     private readonly Dictionary<string, ConfigEntry> _known = new(StringComparer.Ordinal);
 
     private long _seenRevision;
@@ -23,7 +25,10 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
     public PutConfig MakePut(string key, bool bind = false) =>
         new() { Key = key, Value = MakeValue(), ContentType = "text/plain", BindSession = bind };
 
-    /// <summary>Creates a write that needs a session so that it can be retried.</summary>
+    /// <summary>
+    /// Creates a random conditional write, transaction, rollback or compaction. The caller must send it in a session,
+    /// so that it can be retried safely.
+    /// </summary>
     public Command MakeChange()
     {
         int dice = random.Below(100);
@@ -72,17 +77,18 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         return transaction;
     }
 
-    /// <summary>Creates a read.</summary>
+    /// <summary>Creates a random configuration read.</summary>
     /// <returns>
-    /// The query, and whether it reads a past revision. A client can know such a revision without knowing the log index
-    /// at which it was seen.
+    /// The query, and whether it reads a past revision. The caller needs to know this because a client can know a past
+    /// revision without knowing the log index at which it was seen.
     /// </returns>
     public (Query Query, bool IsOfPast) MakeRead()
     {
         int dice = random.Below(10);
         bool isOfThePast = dice < 7;
         long revision = isOfThePast ? AnyRevision() : 0;
-        // Only the group can determine that a revision is in the future. A serializable read would wait for it instead.
+        // A read of a future revision must be linearizable. Only a quorum can determine that a revision does not exist
+        // yet, and a serializable read would wait for the revision instead.
         bool isOfTheFuture = dice == 7;
         if (isOfTheFuture)
             revision = _seenRevision + random.Between(1, 200);

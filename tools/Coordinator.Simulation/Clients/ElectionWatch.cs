@@ -11,7 +11,8 @@ internal sealed class ElectionWatch(SimulatedClient client, string election, lon
     public string Election { get; } = election;
 
     /// <summary>
-    /// The index that was known to be complete when the watch began, and later the index of the last reported change.
+    /// The log index that the next notification must not precede. It starts as the highest index that was known to be
+    /// applied when the watch began, and is then the index of the last reported change.
     /// </summary>
     public long SeenIndex { get; set; } = floorIndex;
 

@@ -6,16 +6,19 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client whose permissions change over time. It uses configuration, watches, a session with locks, and leases,
-/// whether or not it is allowed to.
+/// A simulated client whose permissions change over time. It uses configuration, watches, locks and leases, whether or
+/// not it is allowed to.
 /// </summary>
 /// <remarks>
-/// Only guests use these names. Some requests are repeated later, as by a client that missed the response (rule 14).
-/// The responses are checked at the replicas.
+/// Only guests use the names under "guest/". A guest repeats some requests later, like a client that missed the
+/// response (safety rule 14). The invariants check the responses at the replicas.
 /// </remarks>
 internal sealed class Guest(World world, Identity identity, Prng random)
 {
-    /// <summary>The prefixes for which permissions are granted. All names start with the first one.</summary>
+    /// <summary>
+    /// The name prefixes for which guests are granted permissions. Every name that a guest uses starts with the first
+    /// prefix.
+    /// </summary>
     public static readonly string[] Prefixes = ["guest/", "guest/0/", "guest/1/", "guest/1/0"];
 
     private const long PauseUs = 150_000;
@@ -48,7 +51,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     {
         if (_hasLeft)
             return;
-        // Before the first policy, a guest would be no different from the other clients.
+        // Wait until an access policy exists. Without one, a guest would be no different from the other clients.
         if (world.Invariants.Rights.HasPolicy)
             Act();
         ActLater();
@@ -128,7 +131,8 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private void AskInSession(Command command)
     {
         command.SessionId = SessionId;
-        // Send no request ID in another guest's session, because that would consume the other guest's IDs.
+        // Occasionally try to use another guest's session. Send no request ID in that case, because it would use up one
+        // of the other guest's IDs.
         if (random.Chance(0.1) && world.Access!.AnySession(random) is not 0 and var session && session != SessionId)
         {
             command.SessionId = session;
@@ -179,7 +183,10 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         AnyProcess()?.Submit(command, (_, answer) => answered?.Invoke(answer));
     }
 
-    /// <summary>Requests watch pages in a loop from any replica, for either keys or a session's grants.</summary>
+    /// <summary>
+    /// Repeatedly requests the next batch of watch events from a random replica. Each request watches either a key
+    /// prefix or a session's grants.
+    /// </summary>
     private void Watch()
     {
         if (_hasLeft)

@@ -5,8 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Chooses the random resources that a client queries, and its interventions in other clients' grants. It uses the
-/// names that are acquired in all modes.
+/// Chooses the random resources that a simulated client queries, and creates its commands that force or request the
+/// release of other clients' grants. It uses the names of the reader-writer locks, semaphores, elections and leases
+/// that the clients acquire.
 /// </summary>
 internal sealed class HoldingRequests(World world, int client, Prng random)
 {

@@ -5,11 +5,12 @@ using Google.Protobuf;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>
-/// An application instance that defines jobs. It relies on its own wall clock and on possibly stale cluster data, so it
-/// requests runs too early, too late or after another instance started them. It sends one request at a time and retries
-/// it until it has a response.
-/// </summary>
+/// <summary>A simulated application instance that defines and runs scheduled jobs.</summary>
+/// <remarks>
+/// The instance relies on its own wall clock and on possibly stale cluster data. It can therefore request a run too
+/// early, too late or after another instance has started it. It sends one request at a time and retries that request
+/// until it has a response.
+/// </remarks>
 /// <param name="periodMs">
 /// The schedule. Each job is due whenever the wall-clock time is a multiple of this period.
 /// </param>
@@ -111,7 +112,8 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
 
     private void Start(string job, JobInfo info)
     {
-        // This instance's schedule was replaced, but the current schedule has no followers, so register it again.
+        // Another schedule has replaced this instance's schedule, but no session uses that other schedule anymore.
+        // Register this instance's schedule again.
         if (info.Schedule != Schedule && !info.Followed)
             _versions.Remove(job);
         long dueMs = NowMs / periodMs * periodMs;
@@ -181,7 +183,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
     private static bool IsUndecided(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown
         or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.Quarantined or ErrorCode.StorageUnavailable;
 
-    /// <summary>Requests watch pages in a loop from any replica.</summary>
+    /// <summary>Repeatedly requests the next changes to this instance's jobs from a random replica.</summary>
     private void Watch()
     {
         if (_hasLeft)

@@ -7,18 +7,23 @@ namespace Coordinator.Simulation.Clients;
 internal static class KeyFamilies
 {
     /// <summary>
-    /// Keys that are changed individually. No command depends on their values, so a corrupted value changes no result.
+    /// The prefix of the keys that are changed one at a time. No command depends on their values, so a corrupted value
+    /// changes no result.
     /// </summary>
     public const string Plain = "key/";
 
-    /// <summary>Keys that are changed individually, including by transactions.</summary>
+    /// <summary>The prefix of the keys that are changed one at a time, including by single-key transactions.</summary>
     public const string Transacted = "one/";
 
-    /// <summary>Keys that are changed several at a time, by rollbacks and by the end of a session.</summary>
+    /// <summary>
+    /// The prefix of the keys that can change several at a time, through transactions, rollbacks and the end of a
+    /// session.
+    /// </summary>
     public const string Shared = "cfg/";
 
     /// <summary>
-    /// Keys that are changed by plain puts and by rollouts. Dropping a rollout restores a key's previous value.
+    /// The prefix of the keys that are changed by ordinary writes and by settings rollouts. Canceling a rollout
+    /// restores a key's previous value.
     /// </summary>
     public const string Settings = "app/";
 

@@ -4,14 +4,15 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>The application's random use of the client library.</summary>
+/// <summary>The part of the simulated application that makes random calls to the client library.</summary>
 internal sealed partial class LibraryClient
 {
     private readonly ConfigRequests _config = new(world, number, random.Fork());
     private int _running;
 
     /// <summary>
-    /// The grants that the application has held. The library can return a cached lock again after its release.
+    /// The grants that the application has held. They are remembered because the library can return the same grant
+    /// again if it kept the lock cached after its release.
     /// </summary>
     private readonly HashSet<Holding> _wasHeld = [];
 

@@ -4,14 +4,18 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Simulates the client's machine, which can sleep or have its wall clock adjusted. A machine whose clock is set back
-/// never sleeps, because both together would hide the sleep and no rule promises to detect that.
+/// The part of the simulated client that models its machine, which can sleep or have its wall clock adjusted.
 /// </summary>
+/// <remarks>
+/// A machine whose clock is set back never sleeps. The two together could hide the sleep from the client, and no safety
+/// rule promises to detect that.
+/// </remarks>
 internal sealed partial class LibraryClient
 {
     private readonly List<Action> _onWaking = [];
 
-    // The sessions that have expired only according to the wall clock.
+    // The sessions that have expired according to the wall clock but not the monotonic clock, and that wait for the
+    // cluster's confirmation.
     private readonly HashSet<Session> _doubted = [];
     private bool _isAsleep;
     private long _wallOffsetUs = 1_000_000_000;
@@ -49,8 +53,8 @@ internal sealed partial class LibraryClient
     }
 
     /// <summary>
-    /// Wakes the machine. The library checks its clocks before the application can query it, after which the client's
-    /// view of its locks counts again.
+    /// Wakes the client's machine from sleep. The client library checks its clocks first. After that, the invariants
+    /// again check the locks that the application believes it holds.
     /// </summary>
     public void Wake()
     {
@@ -78,8 +82,8 @@ internal sealed partial class LibraryClient
     }
 
     /// <summary>
-    /// Returns whether the library reports a session as alive. If the session is in doubt, the application must wait
-    /// for the cluster's confirmation.
+    /// Returns whether the library reports a session as alive and none of its clocks says that the session has expired.
+    /// Otherwise, the application must wait for the cluster's confirmation.
     /// </summary>
     private bool IsCertain(Session session) => session.IsAlive && session.Lifetime!.Remaining(Now) > TimeSpan.Zero;
 

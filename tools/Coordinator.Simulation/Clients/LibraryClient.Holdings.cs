@@ -5,9 +5,13 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Uses the other kinds of grants, on the same names as the plain clients. These are checked against the log instead of
-/// the application's view, because the checks of that view support only exclusive locks.
+/// The part of the simulated application that uses reader-writer locks, semaphores, elections and leases, with the same
+/// names as the clients that do not use the library.
 /// </summary>
+/// <remarks>
+/// These grants are checked against the log instead of against what the application believes it holds, because the
+/// latter check supports only exclusive locks.
+/// </remarks>
 internal sealed partial class LibraryClient
 {
     private readonly HoldingRequests _holdings = new(world, number, random.Fork());
@@ -106,7 +110,8 @@ internal sealed partial class LibraryClient
         {
             Submit(new HoldingOperation(holding, change), completion =>
             {
-                // A leader that stops waiting for a handover resigns, regardless of the handover's outcome.
+                // If the election's leader gets no response to a handover request, the library gives up the leadership,
+                // whether or not the handover took effect.
                 if (change.HandOver is not null && completion is not (Completion.Answered or Completion.Refused))
                     _resigned.Add(holding);
             });
@@ -138,8 +143,8 @@ internal sealed partial class LibraryClient
         }));
 
     /// <summary>
-    /// Acquires short leases in addition to the other work. A late renewal response is the last message that the client
-    /// receives about them.
+    /// Periodically acquires a short lease that is renewed once and then left to expire. This tests that a late renewal
+    /// response does not make the client overestimate the lease's lifetime.
     /// </summary>
     private void ScheduleShortLeases() => world.Events.After(random.Between(1, 4 * world.Scenario.ClientPauseUs), () =>
     {
@@ -148,6 +153,7 @@ internal sealed partial class LibraryClient
         ScheduleShortLeases();
     });
 
+    /// <summary>Acquires a lease with a random TTL and schedules its renewal and release.</summary>
     /// <param name="runsOut">Whether the lease is renewed once and then left to expire.</param>
     private void AcquireLease(string name, TimeSpan ttlMax, bool runsOut)
     {

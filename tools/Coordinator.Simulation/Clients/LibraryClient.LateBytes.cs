@@ -10,7 +10,10 @@ namespace Coordinator.Simulation.Clients;
 /// </summary>
 internal sealed partial class LibraryClient
 {
-    /// <summary>The commands whose callers have stopped waiting since the last confirmed request began, oldest first.</summary>
+    /// <summary>
+    /// The commands whose callers have stopped waiting, oldest first. A command stays in this list until the log
+    /// confirms a request that began after it.
+    /// </summary>
     private readonly List<Command> _givenUp = [];
 
     private bool IsActive => !_isResting && !_isDraining && !_isAsleep;
@@ -28,8 +31,10 @@ internal sealed partial class LibraryClient
         return true;
     }
 
-    /// <summary>Cancels a downgrade on a delayed connection, releases the lock, and takes it exclusively again.</summary>
-    /// <returns>False if the client is not connected.</returns>
+    /// <summary>
+    /// Cancels a downgrade request on a delayed connection, releases the lock, and acquires it exclusively again.
+    /// </summary>
+    /// <returns><see langword="false"/> if the client is not connected.</returns>
     public bool TryCancelDelayedDowngrade(Prng fault)
     {
         if (!IsActive || _connection is null)
@@ -67,7 +72,7 @@ internal sealed partial class LibraryClient
         if (completion is not Completion.Acquired { Holding: var holding })
             return;
         Invariants.HoldingTaken(this, holding);
-        // Defer the call, because the machine's effects are still being executed.
+        // Defer the callback, because the client state machine is still executing the effects of the current step.
         Later(1, () => use(holding));
     });
 
@@ -80,7 +85,10 @@ internal sealed partial class LibraryClient
         then?.Invoke();
     });
 
-    /// <summary>Runs <paramref name="action"/> unless the program has restarted or begun to stop by then.</summary>
+    /// <summary>
+    /// Runs <paramref name="action"/> after a delay, unless the simulated application has restarted or begun to stop by
+    /// then.
+    /// </summary>
     private void Later(long afterUs, Action action)
     {
         ClientMachine? machine = _machine;
@@ -91,7 +99,10 @@ internal sealed partial class LibraryClient
         }));
     }
 
-    /// <summary>Returns an action to call when a request that begins now has been confirmed by the log.</summary>
+    /// <summary>
+    /// Returns a callback to invoke when the log confirms a request that begins now. The callback reports to the
+    /// invariants that the commands abandoned before now must no longer be applied.
+    /// </summary>
     private Action BeginOrderedRequest()
     {
         Command[] earlier = [.. _givenUp];

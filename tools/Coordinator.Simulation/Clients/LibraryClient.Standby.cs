@@ -4,14 +4,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Simulates a wait that lasts as long as the session, like a standby candidate's, followed by many other requests.
+/// The part of the simulated application that keeps one acquire request waiting for the whole session, like a standby
+/// election candidate, while it sends many other requests.
 /// </summary>
 internal sealed partial class LibraryClient
 {
-    /// <summary>The prefix of the re-entrant locks that only one client uses.</summary>
+    /// <summary>The name prefix of the reentrant locks that only one client uses.</summary>
     public const string NestedPrefix = "rw/nested/";
 
-    // Together they use more request ids than the cluster stores results for.
+    // The number of loops and the acquisitions per loop are chosen so that together they use more request IDs than the
+    // cluster stores results for.
     private const int NestedLoops = 8;
     private const int NestedEntriesPerLoop = 70;
 
@@ -25,7 +27,10 @@ internal sealed partial class LibraryClient
         Run(machine => machine.Submit(new AcquireOperation(request, Timeout.InfiniteTimeSpan), again, Now));
     }
 
-    /// <summary>Retries until one round has completed, because a round ends early when its session is lost.</summary>
+    /// <summary>
+    /// Schedules rounds of reentrant lock acquisitions until one round has completed. A round ends early if its session
+    /// is lost.
+    /// </summary>
     private void ScheduleNested() => Later(3_000_000, () =>
     {
         if (_nestedEntries >= NestedLoops * NestedEntriesPerLoop)

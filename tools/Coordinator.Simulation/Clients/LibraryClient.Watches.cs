@@ -129,8 +129,8 @@ internal sealed partial class LibraryClient
     }
 
     /// <summary>
-    /// Records the start revision of a watch from "now" as seen on the wire, unless the library has abandoned that
-    /// connection.
+    /// Records the revision at which a watch that started from the current state actually began, taken from the
+    /// server's first response. The response is ignored if the library has already abandoned that connection.
     /// </summary>
     private void NoteBeginning(ClientFrame asked, WatchPage page)
     {

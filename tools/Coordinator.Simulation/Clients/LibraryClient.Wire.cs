@@ -3,14 +3,17 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Clients;
 
-/// <summary>Passes the library's frames to the connection and reports them to the invariants.</summary>
+/// <summary>
+/// The part of the simulated client that passes the client library's frames to and from the connection, and reports
+/// them to the invariant checks.
+/// </summary>
 internal sealed partial class LibraryClient
 {
     private readonly Dictionary<long, Asked> _asked = [];
 
     /// <summary>
-    /// Maps each send time on the client's clock to real time, because a session's lifetime contains only the client's
-    /// time.
+    /// Maps the time at which each keep-alive or session creation was sent on the client's clock to the simulation's
+    /// true time. The library reports a session's lifetime only in the client's time.
     /// </summary>
     private readonly Dictionary<TimeSpan, long> _sentAtUs = [];
     private readonly Dictionary<Session, List<Holding>> _held = [];
@@ -36,8 +39,8 @@ internal sealed partial class LibraryClient
                 bool isRepeat = _asked.TryGetValue(frame.CorrelationId, out Asked before) && IsSameRequest(before.Frame.Command, frame.Command);
                 if (isRepeat)
                     world.Happenings.Count(Engine.Happening.RequestRepeated);
-                // A retry can acknowledge more responses than the first attempt. The first attempt represents the
-                // request.
+                // Identify a retried request by its first attempt. The attempts can differ, because a retry can
+                // acknowledge more responses.
                 ClientFrame first = isRepeat ? before.Frame : frame;
                 _asked[frame.CorrelationId] = new Asked(first, 0, isRepeat);
                 Invariants.CommandSent(this, first.Command);
@@ -46,8 +49,8 @@ internal sealed partial class LibraryClient
                 _asked[frame.CorrelationId] = new Asked(frame, 0, false);
                 break;
             case ClientFrame.BodyOneofCase.Query:
-                // A read must reflect what was known at its first attempt, because the response can belong to any
-                // attempt.
+                // Record the highest known log index only for the first attempt of a read. The response can belong to
+                // any attempt, so it only has to reflect that index.
                 if (_asked.TryAdd(frame.CorrelationId, new Asked(frame, frame.Query.Serializable ? 0 : Invariants.KnownIndex, false)))
                     Invariants.QuerySent(this, frame.Query);
                 break;
@@ -92,7 +95,8 @@ internal sealed partial class LibraryClient
             Invariants.CommandAnswered(this, command, answer);
         if (answer.Result.Error != ErrorCode.SessionNotFound)
             return;
-        // The library relies on this, and repeats the write in its next session.
+        // If the first attempt of a command gets SessionNotFound, the command must never be executed. The library
+        // relies on that when it repeats the write in its next session.
         if (!asked.IsRepeat)
             Invariants.CommandNeverExecuted(command);
         Invariants.SessionGone(command.SessionId);
@@ -110,7 +114,8 @@ internal sealed partial class LibraryClient
             throw new Engine.InvariantViolation("the client's deadline comes first", $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
         Invariants.SessionAnswered(
             new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
-        // A response to a request from before the sleep does not resolve the doubt.
+        // After the machine has slept, the session stays in doubt until the cluster confirms a request that was sent
+        // after the sleep.
         if (IsCertain(session) && _doubted.Remove(session))
             BelieveStill(session);
     }

@@ -6,8 +6,9 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// An application that runs the client library's real state machine with simulated connections, clocks and timers. This
-/// part executes the machine's effects, and the other parts generate the workload.
+/// A simulated application that runs the client library's real state machine with simulated connections, clocks and
+/// timers. This part of the class executes the effects that the state machine requests, and the other parts generate
+/// the workload.
 /// </summary>
 internal sealed partial class LibraryClient(World world, int number, NodeClock clock, Prng random)
     : SimulatedClient(number, clock)
@@ -83,7 +84,8 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         if (_machine is not { } machine || _isStopped)
             return;
         input(machine);
-        // An effect can cause another input, whose effects follow these.
+        // Copy the effects first. Executing one can feed another input to the state machine, which produces more
+        // effects.
         ClientEffect[] effects = [.. machine.TakeEffects()];
         foreach (ClientEffect effect in effects)
         {

@@ -4,7 +4,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A library stream and its consumer, which takes the items one at a time at its own pace and in delivery order.
+/// A watch stream of the client library, together with a simulated consumer. The consumer takes the events one at a
+/// time, in order, at a random pace.
 /// </summary>
 internal abstract class LibraryWatch(SimulatedClient client, StreamOperation stream, Prng random)
 {
@@ -15,16 +16,16 @@ internal abstract class LibraryWatch(SimulatedClient client, StreamOperation str
 
     public StreamOperation Stream { get; } = stream;
 
-    /// <summary>Whether the consumer now takes items without delay.</summary>
+    /// <summary>Whether the consumer takes each watch event immediately instead of after a random delay.</summary>
     public bool IsQuick { get; set; }
 
     public bool IsOver { get; set; }
 
-    /// <summary>The delay before the consumer takes the next item.</summary>
+    /// <summary>The delay before the consumer takes the next watch event, in microseconds.</summary>
     public long PauseUs => IsQuick ? 1 : random.Between(1, 2 * _paceUs);
 
-    /// <summary>Queues an item.</summary>
-    /// <returns>Whether the consumer must be woken.</returns>
+    /// <summary>Queues a watch event for the consumer.</summary>
+    /// <returns>Whether the queue was empty before, in which case the consumer must be scheduled.</returns>
     public bool Arrived(StreamItem item)
     {
         _arrived.Enqueue(item);
@@ -33,14 +34,16 @@ internal abstract class LibraryWatch(SimulatedClient client, StreamOperation str
 
     public StreamItem First => _arrived.Peek();
 
-    /// <summary>Removes the first item.</summary>
-    /// <returns>Whether more items are queued.</returns>
+    /// <summary>Removes the first queued watch event.</summary>
+    /// <returns>Whether more events are queued.</returns>
     public bool Taken()
     {
         _arrived.Dequeue();
         return _arrived.Count > 0;
     }
 
-    /// <summary>Whether the queue is full, in which case a bounded channel would drop the newest item.</summary>
+    /// <summary>
+    /// Whether the consumer's queue is full, in which case a bounded channel would drop the newest event.
+    /// </summary>
     public bool IsFull => _arrived.Count >= 4;
 }

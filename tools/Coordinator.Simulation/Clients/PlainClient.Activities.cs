@@ -51,8 +51,8 @@ internal sealed partial class PlainClient
         AskInSession(session, new Command { AcquireLock = acquire }, acquired);
         ClientRequest request = _open[^1];
         request.IsQuiet = waitUs != 0;
-        // Cancel the wait in the log when it times out in real time (rule 16). An unbounded wait is canceled after a
-        // random time.
+        // When the wait times out on the client's clock, send a cancellation through the log (safety rule 16). A
+        // request without a timeout is canceled after a random time.
         if (waitUs != 0)
         {
             long patienceUs = waitUs > 0 ? waitUs : random.Between(100, 5_000) * 1_000;
@@ -71,8 +71,8 @@ internal sealed partial class PlainClient
     }
 
     /// <summary>
-    /// Handles a cancellation's response. The caller gets a result only after the log reports the acquire as canceled
-    /// or granted (rule 16).
+    /// Handles the response to a cancellation. The acquire request completes only after the log reports it as canceled
+    /// or granted (safety rule 16).
     /// </summary>
     /// <param name="wasGranted">Whether the grant was received before the cancellation was sent.</param>
     private void Cancelled(ClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? answer)
@@ -91,8 +91,8 @@ internal sealed partial class PlainClient
             Finish(acquire, (CommandAnswer?)null);
             return;
         }
-        // The acquire is neither waiting nor granted. It may not have reached the log and could still arrive, so retry
-        // it with the same ID to learn its outcome.
+        // The acquire request is neither waiting nor granted. It may not have reached the log and could still arrive,
+        // so retry it with the same ID to learn its outcome.
         acquire.IsQuiet = false;
         TryAgain(acquire, certainlyNotDone: true);
         world.Events.After(random.Between(200, 2_000) * 1_000, () => GiveUp(session, acquire));

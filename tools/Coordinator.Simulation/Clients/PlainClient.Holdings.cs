@@ -5,10 +5,13 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Uses all kinds of grants on dedicated names: shared, multi-resource, upgraded, reentrant, time-limited, delayed and
-/// force-released locks, as well as semaphores, elections and leases. These are checked against the log instead of the
-/// client's view.
+/// The part of the simulated client that uses semaphores, elections, leases and all lock variants: shared,
+/// multi-resource, upgraded, reentrant, time-limited, delayed and force-released.
 /// </summary>
+/// <remarks>
+/// These grants use their own names, and are checked against the log instead of against what the client believes it
+/// holds.
+/// </remarks>
 internal sealed partial class PlainClient
 {
     private readonly List<OtherHolding> _others = [];
@@ -161,7 +164,7 @@ internal sealed partial class PlainClient
         });
     }
 
-    // The nonce or the lease ID makes a retry safe.
+    // A lease request needs no session to be retried safely, because its nonce or lease ID identifies it.
     private void AskAboutLease(Command command, Action<CommandAnswer?> done) =>
         Ask(new ClientRequest(command) { FirstSent = Now, Commanded = done });
 

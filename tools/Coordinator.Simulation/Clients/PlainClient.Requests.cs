@@ -34,7 +34,8 @@ internal sealed partial class PlainClient
                 TryAgain(request, certainlyNotDone: true);
                 return;
             case ErrorCode.MemberNotUpgraded when request.Session is { } session:
-                // This leader has not applied the upgrade yet, but an earlier attempt may already be in the log.
+                // This leader has not applied the feature level upgrade yet. An earlier attempt of the request may
+                // already be in the log, so cancel the request explicitly.
                 request.IsGivenBack = true;
                 GiveUp(session, request);
                 return;
@@ -88,8 +89,9 @@ internal sealed partial class PlainClient
     }
 
     /// <summary>
-    /// Reissues the oldest open request with a new ID. The session's request table is full of later requests, so no
-    /// retry of the old ID could succeed. An acquire simply ends without the lock.
+    /// Sends the session's oldest open request again with a new request ID. The session's request table is full of
+    /// later requests, so no retry with the old ID could succeed. An acquire request is not sent again and ends without
+    /// the lock.
     /// </summary>
     private void AskUnderNewId(ClientSession session, ClientRequest request)
     {
@@ -145,15 +147,16 @@ internal sealed partial class PlainClient
             WithAnswersKnown(request), (from, answer) => SendBack(from, () => Answered(request, sending, answer)));
         world.Events.After(random.Between(500, 6_000) * 1_000, () =>
         {
-            // The caller's connection has closed.
+            // If the client no longer waits for the response, drop the request at the replica, as a silo does when a
+            // connection closes.
             if (request.IsDone)
                 process.Forget(ticket);
         });
     }
 
     /// <summary>
-    /// Updates the acknowledged ID for each attempt. Otherwise, a group whose request table is full could never accept
-    /// the request.
+    /// Returns the request's command with an up-to-date <c>AnsweredBelow</c> acknowledgment. Without it, the group
+    /// could not free old results, and a full request table would reject the request forever.
     /// </summary>
     private static Command WithAnswersKnown(ClientRequest request)
     {

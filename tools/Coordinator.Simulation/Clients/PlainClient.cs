@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client that talks to replicas directly, without the client library. It keeps a session alive, acquires and
-/// releases locks, and reads and writes configuration. It sends each request to the presumed leader, and retries at
+/// A simulated client that talks to replicas directly, without the client library. It keeps a session alive, acquires
+/// and releases locks, and reads and writes configuration. It sends each request to the presumed leader, and retries at
 /// other peers if no response arrives.
 /// </summary>
 internal sealed partial class PlainClient(World world, int number, NodeClock clock, Prng random)
@@ -41,7 +41,8 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
     }
 
     /// <summary>
-    /// Stops new work after some final interventions in other clients' grants, of which those clients must be notified.
+    /// Stops starting new work. First, the client forces or requests the release of a few random grants, so that the
+    /// invariants can check that their holders are notified.
     /// </summary>
     public override void Rest()
     {
@@ -118,7 +119,8 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         if (answer is not { Result.Error: ErrorCode.Ok })
             return;
         var session = new ClientSession(answer.Result.SessionId, ttlUs);
-        // Count from the first attempt, which may be the one that created the session.
+        // Count the session's TTL from the first attempt to create it, because that attempt may be the one that
+        // succeeded.
         session.Answered(first.LocalUs);
         if (!session.IsAlive(Clock))
             return;

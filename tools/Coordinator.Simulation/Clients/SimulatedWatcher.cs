@@ -6,8 +6,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Watches keys page by page at any peer, and switches to another peer after a rejection or timeout. It occasionally
-/// restarts from the current revision. Otherwise, each request starts where the last received page ended.
+/// A simulated watcher that requests batches of configuration events from a random peer, and switches to another peer
+/// after a rejection or timeout. Each request starts where the last batch ended, except that the watcher occasionally
+/// restarts from the current revision.
 /// </summary>
 internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng random)
 {
@@ -51,7 +52,8 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
             if (peer.Reached(forRead: true) is { } process)
                 Submit(process, watch, ask, floor);
         });
-        // The timeout is longer than the progress interval, so a replica that sends nothing is unavailable.
+        // Switch to another peer if no response arrives. The timeout is longer than the interval between progress
+        // notifications, so a replica that sends nothing is unavailable.
         world.Events.After(random.Between(2_000, 8_000) * 1_000, () =>
         {
             if (ask != _asks)
@@ -67,7 +69,8 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
             from.Owner.Place, world.PlaceOfClient(client.Number), () => Told(watch, ask, floor, page)));
         world.Events.After(random.Between(500, 9_000) * 1_000, () =>
         {
-            // The caller's connection has closed.
+            // If the watcher has moved on to a later request, drop this one at the replica, as a silo does when a
+            // connection closes.
             if (ask != _asks)
                 process.Forget(ticket);
         });

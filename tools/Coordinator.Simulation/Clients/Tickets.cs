@@ -18,7 +18,7 @@ internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAn
     public void Answer(PeerProcess process, QueryAnswer answer) => answered(process, answer);
 }
 
-/// <summary>A watch at a replica, with the callback for its page.</summary>
+/// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
 internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> answered) : WatchTicket(watch)
 {
     public void Answer(PeerProcess process, WatchPage page) => answered(process, page);

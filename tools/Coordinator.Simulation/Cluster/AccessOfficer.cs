@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Sets the guests' permissions by putting a new random access policy from time to time, once the group supports access
-/// control. Every policy allows all other clients to do everything.
+/// Simulates an administrator who periodically sets a new random access policy, once the group supports access control.
+/// The policy changes the permissions of the guest clients. All other clients are always allowed to do everything.
 /// </summary>
 internal sealed class AccessOfficer
 {
@@ -75,8 +75,8 @@ internal sealed class AccessOfficer
     private AccessPolicy Draw()
     {
         var policy = new AccessPolicy { Enabled = _random.Chance(0.9), AuditKept = (int)_random.Between(1, 20) };
-        // Sessions that were created before the group supported access control have only an owner name, so that name
-        // needs a role.
+        // Sessions that were created before the group supported access control store only their owner's name, not the
+        // operator flag. Give the operator's name a role, so that those sessions keep their permissions.
         policy.Roles.Add(new AccessRole { Name = OperatorName, Grants = { new AccessGrant { Permissions = { Permissions } } } });
         policy.Bindings.Add(new AccessBinding { Role = OperatorName, Identities = { OperatorName } });
         for (int guest = 0; guest < _guests.Length; guest++)

@@ -12,7 +12,10 @@ namespace Coordinator.Simulation.Cluster;
 /// </remarks>
 internal sealed class Operator(World world, Prng random)
 {
-    /// <summary>The time after which a peer that has not responded is considered dead.</summary>
+    /// <summary>
+    /// The time after which the operator assumes that the leader will not respond, and sends the membership change
+    /// again.
+    /// </summary>
     private const long PatienceUs = 15_000_000;
 
     private readonly List<SimulatedPeer> _leaving = [];
@@ -44,8 +47,8 @@ internal sealed class Operator(World world, Prng random)
 
     private void Change()
     {
-        // Wait until every rollback is detected, because a removed peer takes its record of the others' storage with
-        // it.
+        // Do not change the membership while a database rollback is still undetected. A removed peer could be the only
+        // one that has seen the lost writes.
         if (!IsIdle || Membership.ConfState.VotersOutgoing.Count > 0 || world.Peers.Exists(peer => peer is { IsOld: true, IsFound: false }))
             return;
         _plan = PeerPlan.Draw(world, random);
@@ -144,8 +147,9 @@ internal sealed class Operator(World world, Prng random)
     }
 
     /// <summary>
-    /// Retires the removed peers once a quorum of the new voters has stored the change as committed. Until then, a
-    /// voter that restarts may not know about the change and may still need the old voter.
+    /// Shuts down the removed peers once a quorum of the new voters has stored the membership change as committed.
+    /// Until then, a voter that restarts may not know about the change and may still need a removed voter for its
+    /// quorum.
     /// </summary>
     private void Settle()
     {

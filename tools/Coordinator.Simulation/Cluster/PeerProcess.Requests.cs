@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Handles client requests to this process, with or without the library's connections. Like a silo, it attaches the
-/// caller's identity (rule 28). In a scenario with guests, all other clients are operators.
+/// The part of the simulated process that handles client requests. Like a real silo, it attaches the caller's identity
+/// to each request (safety rule 28). In a scenario with guest clients, all other clients act as the operator.
 /// </summary>
 internal sealed partial class PeerProcess
 {
@@ -68,6 +68,7 @@ internal sealed partial class PeerProcess
 
     private bool IsOperators(Identity? said) => said is null && _world.Scenario.Guests > 0;
 
+    /// <summary>Passes a request to this process's replica.</summary>
     /// <param name="refuse">
     /// Rejects the request if the silo is running but has no replica yet, for example because its database is
     /// unavailable.
@@ -111,7 +112,8 @@ internal sealed partial class PeerProcess
         }
         foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
         {
-            // The guarantees do not cover responses from a tampered state before it is detected, so suppress them.
+            // If the simulator has tampered with this peer's storage, replace its responses with an error. The product
+            // makes no guarantees about responses from a tampered state before the tampering is detected.
             QueryAnswer heard = _peer.IsAltered
                 ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = answer.Position }
                 : answer;

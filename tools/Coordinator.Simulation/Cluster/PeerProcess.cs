@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// A process that runs one activation of a peer with the real replica code, on virtual time. A turn processes the whole
-/// inbox as one batch. A crash can occur between any two effects of a turn.
+/// A simulated process that runs one activation of a peer with the real replica code, on virtual time. Each replica
+/// turn processes all queued inputs as one batch. A crash can occur between any two effects of a turn.
 /// </summary>
 internal sealed partial class PeerProcess
 {
@@ -23,7 +23,10 @@ internal sealed partial class PeerProcess
     private bool _crashesBetweenEffects;
     private long _pausedUntilUs;
 
-    /// <summary>The kind of input in this turn that may have woken a quiesced replica.</summary>
+    /// <summary>
+    /// The kind of input in the current replica turn that may have woken the replica from its idle state. It is used
+    /// for statistics.
+    /// </summary>
     private Happening _waker;
     private (long DurationUs, Action Paused)? _pauseInReadRound;
 
@@ -39,7 +42,7 @@ internal sealed partial class PeerProcess
 
     public int Number { get; }
 
-    /// <summary>The highest feature level that this process supports (rule 25).</summary>
+    /// <summary>The highest feature level that this process supports (safety rule 25).</summary>
     public int ProgramLevel { get; }
 
     public PeerId Peer => _peer.Id;
@@ -49,7 +52,7 @@ internal sealed partial class PeerProcess
     public bool IsAlive { get; private set; } = true;
 
     /// <summary>
-    /// The replica, or <see langword="null"/> until the activation has committed and all state is loaded (rule 2).
+    /// The replica, or <see langword="null"/> until the activation has committed and all state is loaded (safety rule 2).
     /// </summary>
     public ReplicaMachine? Machine { get; private set; }
 
@@ -68,7 +71,7 @@ internal sealed partial class PeerProcess
         CloseConnections();
     }
 
-    /// <summary>Pauses the process as soon as it has sent the heartbeats of a read round.</summary>
+    /// <summary>Pauses the process as soon as it has sent the heartbeats that confirm a linearizable read.</summary>
     public void PauseInReadRound(long durationUs, Action paused) => _pauseInReadRound = (durationUs, paused);
 
     /// <summary>Pauses the process for a duration. Inputs are queued in the meantime.</summary>
@@ -78,7 +81,7 @@ internal sealed partial class PeerProcess
     {
         _pausedUntilUs = 0;
         _pauseInReadRound = null;
-        // The pending turn was scheduled for the end of the pause, so reschedule it.
+        // The next replica turn was scheduled for the original end of the pause, so schedule it again for now.
         if (_isTurnDue)
             ScheduleTurn();
     }
@@ -146,7 +149,7 @@ internal sealed partial class PeerProcess
     {
         if (!IsAlive)
             return;
-        // A loop that is behind gets only one tick, and a quiesced replica gets none.
+        // Queue at most one tick at a time, even if the process is behind. An idle (quiesced) replica gets no ticks.
         if (!_isTickQueued && Machine is not { IsQuiesced: true })
         {
             _isTickQueued = true;
@@ -228,7 +231,8 @@ internal sealed partial class PeerProcess
         bool crashes = _crashesBetweenEffects && count > 0;
         if (crashes)
         {
-            // The effects of one turn can run in any order, so a crash can leave any subset of them done.
+            // The effects of one replica turn can run in any order, so simulate a crash that executes only a random
+            // subset of them.
             _random.Shuffle(_effects);
             count = _random.Below(count + 1);
             _world.Happenings.Count(Happening.CrashBetweenEffects);
@@ -242,8 +246,8 @@ internal sealed partial class PeerProcess
 
     private void Send(Envelope envelope)
     {
-        // Crash instead of spreading a tampered state. A recipient would be equally wrong, and a corrupt majority
-        // cannot be detected.
+        // Crash instead of sending tampered data to another peer. The recipient's state would become equally wrong, and
+        // corruption that affects a majority cannot be detected.
         if (_peer.IsAltered && HandsOnAltered(envelope.Message))
         {
             _peer.Crash(this);

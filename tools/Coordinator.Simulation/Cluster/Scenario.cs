@@ -13,8 +13,9 @@ namespace Coordinator.Simulation.Cluster;
 internal sealed record Scenario
 {
     /// <summary>
-    /// In every even seed from this one on, all lease renewals use batched entries. The seeds of the planted bugs are
-    /// lower.
+    /// The first seed for which lease renewals can be batched. Even seeds from this value up to the first rollout seed
+    /// combine all lease renewals into batched log entries. The seeds that expose the planted bugs are lower and are
+    /// therefore unaffected.
     /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
@@ -68,7 +69,9 @@ internal sealed record Scenario
     /// <summary>Whether library clients cache locks after releasing them.</summary>
     public required bool KeepsLocks { get; init; }
 
-    /// <summary>The number of request slots that a plain client reserves for releases.</summary>
+    /// <summary>
+    /// The number of slots in a session's request table that a <c>PlainClient</c> keeps free for release requests.
+    /// </summary>
     public required int WindowReserve { get; init; }
 
     /// <summary>
@@ -82,7 +85,7 @@ internal sealed record Scenario
     /// <summary>Whether a client reads a key immediately after its write is confirmed.</summary>
     public required bool ReadsBack { get; init; }
 
-    /// <summary>Whether programs enter a re-entrant lock hundreds of times while they hold it.</summary>
+    /// <summary>Whether applications acquire a reentrant lock hundreds of times while they already hold it.</summary>
     public required bool NestsLocks { get; init; }
 
     /// <summary>Whether application instances with scheduled jobs are deployed and replaced.</summary>
@@ -137,8 +140,8 @@ internal sealed record Scenario
     }
 
     /// <summary>
-    /// Returns an independent random stream for a part of the simulation, so that the part does not affect the other
-    /// parts' choices.
+    /// Returns an independent random stream for a named part of the simulation, so that changes to that part do not
+    /// affect the random choices of the other parts.
     /// </summary>
     public Prng StreamOf(string part) => StreamOf(Seed, part);
 
@@ -197,7 +200,7 @@ internal sealed record Scenario
         CommandTimeoutUs = random.Between(1_000, 8_000) * 1_000,
         SnapshotTimeoutUs = random.Between(500, 6_000) * 1_000,
         QueryTimeoutUs = random.Between(1_000, 5_000) * 1_000,
-        // A page holds only a few changes, and progress marks arrive before a watcher's timeout.
+        // Keep each batch of watch events small, and send progress notifications before a simulated watcher times out.
         WatchPageBytes = 400,
         WatchProgressUs = 1_000_000,
         CheckEntries = random.Between(20, 200),

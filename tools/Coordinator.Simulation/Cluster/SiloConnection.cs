@@ -7,8 +7,8 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// The silo's end of one client connection. Like the real interface, it converts frames to tickets and responses to
-/// frames.
+/// The silo's end of one simulated client connection. Like the real endpoint, it converts frames to replica requests
+/// and responses to frames.
 /// </summary>
 /// <remarks>
 /// Commands and reads go to this silo's replica. If that replica is not the leader, the client receives a leader hint,
@@ -71,7 +71,7 @@ internal sealed class SiloConnection(
     public void Break() => stream.Break();
 
     /// <summary>
-    /// Abandons all open requests after the connection has closed. The commands themselves are not canceled.
+    /// Stops tracking all open requests after the connection has closed. The commands themselves are not canceled.
     /// </summary>
     public void Close()
     {

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Simulates the failure detection of a cluster's links. A process that dies closes its links immediately, and both
+/// Simulates how silos detect failed links to each other. A process that dies closes its links immediately, and both
 /// ends close a link that has been blocked for a while. A follower is always eventually notified when the link to its
 /// leader is lost.
 /// </summary>
@@ -25,7 +25,8 @@ internal sealed class SiloLinks(World world, Prng random)
     {
         foreach (SimulatedPeer other in world.Peers)
         {
-            // The notification travels over the network, so a partition delays it.
+            // Notify the other peer that the link is closed. The notification travels over the network, so a partition
+            // delays it.
             long delayUs = world.Network.IsBlocked(gone.Place, other.Place) ? DeadAfterUs : random.Between(500, 50_000);
             world.Events.After(delayUs, () => Lost(other, gone));
         }
@@ -62,7 +63,10 @@ internal sealed class SiloLinks(World world, Prng random)
     private bool IsBlocked(SimulatedPeer one, SimulatedPeer other) => world.Network.IsBlocked(one.Place, other.Place)
         || one.Newest is null or { IsPaused: true } || other.Newest is null or { IsPaused: true };
 
-    /// <summary>Handles a lost link as the cluster host does.</summary>
+    /// <summary>
+    /// Handles a lost link like the real cluster host. If the link led to the peer's leader, the peer forgets that
+    /// leader and starts an election after a staggered delay.
+    /// </summary>
     private void Lost(SimulatedPeer at, SimulatedPeer gone)
     {
         foreach (PeerProcess process in at.Processes)

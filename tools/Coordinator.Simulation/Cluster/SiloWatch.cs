@@ -4,7 +4,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Cluster;
 
-/// <summary>A watch at one process. Its pages are sometimes split.</summary>
+/// <summary>A client's watch at one simulated silo. It sometimes splits a batch of events into two responses.</summary>
 internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue events, Prng random, Action<WatchPage> send)
     : ServedWatch(watch, events.NowUs)
 {
@@ -23,7 +23,8 @@ internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue eve
     }
 
     /// <summary>
-    /// Sometimes splits a page in two, even within a revision, as happens when a page exceeds the frame size.
+    /// Randomly splits a batch of watch events in two, even within a revision, as a real silo does when a batch exceeds
+    /// the frame size.
     /// </summary>
     private IEnumerable<WatchPage> Split(WatchPage page)
     {

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// One member of the group and its processes. It has no process while it is down, and two if an old activation survives
-/// after a new one took over.
+/// One member of the simulated group and the processes that run it. It has no process while it is down, and two if an
+/// old activation keeps running after a new one has taken over.
 /// </summary>
 internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase database, NodeClock clock)
 {
@@ -35,15 +35,16 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     public PeerProcess? Newest => Processes.Count > 0 ? Processes[^1] : null;
 
     /// <summary>
-    /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (rule 1).
+    /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (safety rule 1).
     /// </summary>
     public bool IsLost { get; set; }
 
-    /// <summary>Whether the peer is lost because its rows were deleted.</summary>
+    /// <summary>Whether the peer has lost its storage because its database rows were deleted.</summary>
     public bool IsEmptied { get; set; }
 
     /// <summary>
-    /// Whether the peer is lost because a storage page is unreadable. It is restarted until it detects the damage.
+    /// Whether the peer has lost its storage because a database page is unreadable. The peer is restarted until it
+    /// detects the damage.
     /// </summary>
     public bool IsDamaged { get; set; }
 
@@ -51,8 +52,8 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     public bool IsRetired { get; set; }
 
     /// <summary>
-    /// Whether the peer's stored data was tampered with. It counts as lost, but keeps running until the tampering is
-    /// detected.
+    /// Whether the simulator has tampered with the peer's stored data. The peer counts as having lost its storage, but
+    /// keeps running until the tampering is detected.
     /// </summary>
     public bool IsAltered { get; set; }
 
@@ -63,8 +64,8 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     public bool IsFound { get; set; }
 
     /// <summary>
-    /// Whether the peer's database was rolled back while the peer was down. It counts as lost, but is restarted until
-    /// the rollback is detected.
+    /// Whether the peer's database was rolled back while the peer was down. The peer counts as having lost its storage,
+    /// but is restarted until the rollback is detected.
     /// </summary>
     public bool IsOld { get; set; }
 

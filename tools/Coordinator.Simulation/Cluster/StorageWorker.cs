@@ -19,7 +19,8 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
 
     public void Activate()
     {
-        // Read the marker before activating, because a later process could write a later epoch to it.
+        // Read the durability marker before activating the peer. If it were read afterward, a newer process could
+        // already have written a later epoch to it, which would look like a rollback.
         StorageWitness? file = peer.File;
         Database.Activate(peer.Key, answer => Activated(answer, file));
     }
@@ -71,7 +72,8 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
     {
         if (!process.IsAlive)
             return;
-        // Two processes of one peer have separate folders, and the newer process's marker is the one that counts.
+        // Two processes of the same peer would have separate durability marker files. The simulator keeps only the
+        // marker of the newer process.
         if (peer.File is null || peer.File.Mark.Epoch <= witness.Mark.Epoch)
             peer.File = witness;
         world.Events.After(random.Between(50, 500), () => process.Post(machine => machine.WitnessRecorded(witness.Mark)));

@@ -59,8 +59,8 @@ internal sealed class World
     public SiloLinks? Links { get; set; }
 
     /// <summary>
-    /// Whether old and new processes communicate only among themselves, as when two halves of a hosting cluster each
-    /// consider the other dead.
+    /// Whether each peer's old process talks only to other old processes, and its new process only to other new ones.
+    /// This simulates a split hosting cluster in which each half considers the other dead.
     /// </summary>
     public bool IsSplitByAge { get; set; }
 

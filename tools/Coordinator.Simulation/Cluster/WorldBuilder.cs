@@ -13,7 +13,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Builds the world for a scenario. The group is bootstrapped according to rule 1, and no process is running yet.
+/// Builds the simulated cluster and clients for a scenario. The storage of each initial peer is created as safety rule
+/// 1 requires, and no process is running yet.
 /// </summary>
 internal static class WorldBuilder
 {
@@ -61,7 +62,7 @@ internal static class WorldBuilder
 
     /// <summary>
     /// Creates a peer that will join the group. Its row has an empty state and is created before the addition is
-    /// proposed (rule 1).
+    /// proposed (safety rule 1).
     /// </summary>
     public static SimulatedPeer AddPeer(World world, Prng random, PeerRecord record)
     {
@@ -69,7 +70,7 @@ internal static class WorldBuilder
         var bytes = new ArrayBufferWriter<byte>();
         CoordinationState.CreateBlank(membership.ClusterId, membership.Group).WriteSnapshot(bytes);
         SimulatedPeer peer = AddPeer(world, random, record, default, index: 0, Term.Zero, bytes.WrittenMemory);
-        // A backup of an empty peer allows the furthest possible rollback.
+        // Sometimes back up the new peer's empty database, so that a later fault can roll it back as far as possible.
         if (random.Chance(0.5))
             peer.Database.TakeBackup();
         return peer;
@@ -119,7 +120,7 @@ internal static class WorldBuilder
         {
             // A peer that joins later runs the newest version.
             ProgramLevel = world.Peers.Count < world.Scenario.Peers ? world.Scenario.FirstLevel : FeatureLevels.Known,
-            // The marker is written before the row is created.
+            // As in the real host, the durability marker already exists when the peer's row is created.
             File = new StorageWitness(new StorageMark(record.StorageId, 0, 0), database.Moment),
         };
         world.Peers.Add(peer);

@@ -3,7 +3,8 @@ namespace Coordinator.Simulation.Engine;
 /// <summary>The virtual clock, in microseconds, and the queue of future events.</summary>
 /// <remarks>
 /// Time never moves backward, and events with the same time run in the order in which they were scheduled. The number
-/// of events per second is limited, because peers that respond to each other endlessly would keep a run from finishing.
+/// of events per virtual second is limited, because peers that respond to each other endlessly would keep a run from
+/// finishing.
 /// </remarks>
 internal sealed class EventQueue
 {

@@ -169,7 +169,7 @@ internal enum Happening
     RunOfReplacedSchedule,
     ScheduleStaysOut,
 
-    // Settings rollouts, which have their own seeds
+    // Settings rollouts, which are simulated only in a separate range of seeds
     ReleasedToAll,
     ReleasePutOut,
     ReleasePublished,

@@ -2,7 +2,9 @@ using Coordinator.Simulation.Faults;
 
 namespace Coordinator.Simulation.Engine;
 
-/// <summary>Counts the occurrences of each <see cref="Happening"/> and each kind of fault.</summary>
+/// <summary>
+/// Counts how often each coverage event (<see cref="Happening"/>) and each kind of fault has occurred.
+/// </summary>
 internal sealed class Happenings
 {
     public static readonly Happening[] All = Enum.GetValues<Happening>();
@@ -28,8 +30,11 @@ internal sealed class Happenings
             _faults[i] += other._faults[i];
     }
 
-    /// <summary>Returns the events that never occurred.</summary>
-    /// <param name="ofReleases">Whether to check the rollout events instead of all other events.</param>
+    /// <summary>Returns the coverage events that never occurred.</summary>
+    /// <param name="ofReleases">
+    /// <see langword="true"/> to check only the events of settings rollouts, or <see langword="false"/> to check all
+    /// other events.
+    /// </param>
     public IEnumerable<Happening> Missing(bool ofReleases = false) =>
         (ofReleases ? OfReleases : All.Except(OfReleases)).Where(happening => this[happening] == 0);
 

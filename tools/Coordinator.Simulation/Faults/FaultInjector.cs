@@ -48,8 +48,8 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         foreach (SimulatedPeer peer in world.Peers)
         {
             peer.IsHeldDown = false;
-            // Too few entries were written for a state check to detect the problem, and an idle group would write no
-            // more.
+            // Shut down a peer whose tampered or damaged storage has not been detected yet. Too few entries were
+            // written for a state hash comparison, and an idle group writes no more.
             if (peer.IsAltered || peer.IsDamaged)
                 peer.CrashAll();
             peer.Clock.Resume();
@@ -65,8 +65,8 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
     {
         foreach (SimulatedPeer peer in world.Peers)
         {
-            // A lost peer is normally not restarted, unless it still has to detect the loss. A missing row is detected
-            // only by a start attempt.
+            // A peer that has lost its storage is normally not restarted, unless it still has to detect the loss. A
+            // peer whose row was deleted is restarted occasionally, because only a start attempt detects a missing row.
             bool isUnfound = peer is { IsFound: false } and ({ IsOld: true } or { IsDamaged: true }) || (peer is { IsAltered: true, IsFound: false } && !_isOver);
             bool isStartable = !peer.IsRetired && (!peer.IsLost || isUnfound || (peer.IsEmptied && random.Chance(0.2)));
             if (peer.Newest is null && isStartable && !peer.IsHeldDown)

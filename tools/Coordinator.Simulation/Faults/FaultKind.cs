@@ -49,7 +49,8 @@ internal enum FaultKind
     RowAltered,
 
     /// <summary>
-    /// A backup is restored or a lagging standby takes over, while the silo is down or crashes as a result.
+    /// A database is rolled back, because a backup is restored or a lagging standby takes over. The silo is either down
+    /// at that time or crashes as a result.
     /// </summary>
     DatabaseBackInTime,
 

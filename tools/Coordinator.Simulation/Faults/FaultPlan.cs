@@ -9,7 +9,10 @@ namespace Coordinator.Simulation.Faults;
 /// </summary>
 internal static class FaultPlan
 {
-    /// <summary>The kinds that occur in every run with faults, in addition to those of its scenario.</summary>
+    /// <summary>
+    /// The kinds of faults that deliver a client's request late. They occur in every run with faults, in addition to
+    /// the kinds that the scenario selects.
+    /// </summary>
     public static readonly FaultKind[] LateBytes = [FaultKind.LateWrite, FaultKind.LateDowngrade];
 
     public static IReadOnlyList<PlannedFault> Draw(Scenario scenario, Prng random)

@@ -13,8 +13,8 @@ namespace Coordinator.Simulation.Faults;
 internal sealed partial class InjectedFault
 {
     /// <summary>
-    /// Tampers with one peer's storage while it is down. This happens at most once per run, and the peer counts as
-    /// lost.
+    /// Tampers with one peer's storage and crashes the peer. This happens at most once per run, and the peer then
+    /// counts as having lost its storage.
     /// </summary>
     private bool TryAlter(SimulatedPeer peer)
     {
@@ -31,9 +31,13 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Tampers with an entry that the peer will reapply and that all other peers have stored as committed. If a leader
-    /// replicated a tampered entry, the recipients would accept it and no hash could detect it.
+    /// Tampers with a log entry that the peer will apply again after a restart and that all other peers have already
+    /// stored as committed.
     /// </summary>
+    /// <remarks>
+    /// The other peers must already have the entry. If the tampered entry were replicated to them, they would accept it
+    /// and no hash comparison could detect it.
+    /// </remarks>
     private bool TryAlterEntry(SimulatedPeer peer, SimulatedRow row)
     {
         long heldByOthers = world.Peers
@@ -73,8 +77,9 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Returns whether a key's value affects no command. A tampered leader would otherwise return results that differ
-    /// from the log until it is detected. Its read responses are suppressed.
+    /// Returns whether a key can be tampered with, which requires that no command's result depends on its value.
+    /// Otherwise, a leader with a tampered state would return wrong command results until it is detected. Reads are not
+    /// a problem, because the simulator suppresses that peer's read responses.
     /// </summary>
     private static bool MayAlter(string key) => key.StartsWith(KeyFamilies.Plain, StringComparison.Ordinal);
 

@@ -3,10 +3,11 @@ using Coordinator.Simulation.Storage;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>
-/// Rolls back a database while none of its peers is running. This is done only if the durability marker or another
-/// voter's storage has evidence of the later state. No rule promises to detect a rollback without evidence.
-/// </summary>
+/// <summary>The fault that rolls back a database while none of its peers is running.</summary>
+/// <remarks>
+/// The fault is injected only if the durability marker or another voter's storage has evidence of the later state. No
+/// safety rule promises to detect a rollback without such evidence.
+/// </remarks>
 internal sealed partial class InjectedFault
 {
     private bool TryGoBack(SimulatedDatabase database)
@@ -19,8 +20,8 @@ internal sealed partial class InjectedFault
         if (!filesSee && !othersSee)
             return false;
         bool losesFile = othersSee && (!filesSee || random.Chance(0.5)) && random.Chance(0.5);
-        // On an unchanged timeline, the database would look intact unless the marker is missing or has recorded later
-        // writes.
+        // If the durability marker has not recorded the lost writes, the restored database must start a new timeline.
+        // On the same timeline, it would look intact.
         bool newTimeline = !filesSee || random.Chance(0.5);
         foreach (SimulatedPeer peer in peers)
         {
@@ -30,8 +31,8 @@ internal sealed partial class InjectedFault
             if (losesFile)
                 peer.File = null;
         }
-        // Partition or restart the peers that have the evidence. Responses from the remaining peers must then not be
-        // sufficient.
+        // If only other peers have evidence of the rollback, partition or restart those peers. This tests that the
+        // rolled-back peer waits for them instead of trusting the responses of the remaining peers.
         if (!filesSee || losesFile)
             peers.ForEach(peer => Hinder(peer, [.. world.Peers.Where(other => Sees(other, peer))]));
         database.Restore(newTimeline);
@@ -63,8 +64,8 @@ internal sealed partial class InjectedFault
     private bool OthersSee(SimulatedPeer peer) => world.Peers.Exists(other => Sees(other, peer));
 
     /// <summary>
-    /// Returns whether another voter has persisted a sighting beyond the peer's backup, so that the evidence survives a
-    /// restart.
+    /// Returns whether another voter has stored a record of a write by <paramref name="peer"/> that is later than that
+    /// peer's backup. Such evidence of a rollback survives a restart.
     /// </summary>
     private bool Sees(SimulatedPeer other, SimulatedPeer peer) =>
         peer.Database.FindInBackup(peer.Key) is { } backup && other.Database != peer.Database && IsVoter(other)

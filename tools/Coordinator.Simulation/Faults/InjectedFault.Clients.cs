@@ -13,7 +13,8 @@ internal sealed partial class InjectedFault
             random.Pick(world.Clients).Vanish();
             return true;
         }
-        // The other faults need the library, which reads both clocks and uses connections.
+        // The other client faults need a client that uses the client library, because only the library reads the wall
+        // clock and uses connections.
         if (world.Clients.OfType<LibraryClient>().ToArray() is not { Length: > 0 } clients)
             return false;
         LibraryClient client = random.Pick(clients);
@@ -37,8 +38,8 @@ internal sealed partial class InjectedFault
     private bool TrySetWallClock(LibraryClient client)
     {
         long stepUs = random.Between(1_000, WallClockStepMaxUs);
-        // Never set back the clock of a machine that sleeps. That would hide the sleep from both clocks, which no rule
-        // covers.
+        // Never set back the wall clock of a machine that sleeps. Neither of its clocks would then show the sleep, and
+        // no safety rule covers that case.
         client.StepWallClock(client.Sleeps || random.Chance(0.3) ? stepUs : -stepUs);
         return true;
     }

@@ -45,8 +45,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Blocks all peer messages to the leader, but not from it. Its successor can commit its proposals after it has
-    /// timed them out.
+    /// Blocks all messages from other peers to the leader, while the leader's own messages still arrive. The next
+    /// leader can then commit proposals that the old leader has already reported as timed out.
     /// </summary>
     private void Deafen(SimulatedPeer leader, long durationUs)
     {

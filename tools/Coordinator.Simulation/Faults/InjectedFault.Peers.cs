@@ -34,8 +34,8 @@ internal sealed partial class InjectedFault
             case FaultKind.ClockJumpBack:
                 peer.Clock.Jump(-random.Skewed(1_000, 5_000_000));
                 return true;
-            // Skip leaders. A forward jump of a leader's clock can shorten leases by up to an election timeout, which
-            // rule 11 permits.
+            // Do not inject this fault on a leader. A forward jump of a leader's clock can shorten leases by up to an
+            // election timeout, which safety rule 11 permits.
             case FaultKind.ClockJumpAhead when !peer.Processes.Exists(process => process.IsLeader):
                 peer.Clock.Jump(random.Skewed(1_000, 30_000_000));
                 return true;
@@ -100,7 +100,8 @@ internal sealed partial class InjectedFault
         }
         else
         {
-            // The quorum's responses then wait in its inbox, together with the reads that arrive during the pause.
+            // Pause the leader just after it has asked a quorum to confirm a read. The quorum's responses then wait in
+            // its inbox, together with the new reads that arrive during the pause.
             leader.Newest?.PauseInReadRound(pausedUs, () => Events.After(random.Skewed(1_000, 100_000), () => Isolate(leader, pausedUs * 2)));
         }
     }
@@ -139,8 +140,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Changes leaders while some peers lose the writes that replace their old log tails. A peer's state then gets
-    /// ahead of its stored log, which has other entries at those indexes.
+    /// Changes leaders repeatedly while the databases drop some of the writes that replace conflicting log entries. A
+    /// peer can then apply entries for which its stored log still has the old, conflicting ones.
     /// </summary>
     private void LoseTailReplacements()
     {
@@ -170,7 +171,7 @@ internal sealed partial class InjectedFault
 
     /// <summary>
     /// Chooses the version for a restart, usually the new one. A downgrade is possible only while the group's level has
-    /// not been raised (rule 25).
+    /// not been raised (safety rule 25).
     /// </summary>
     private int NextProgramLevel(SimulatedPeer peer)
     {

@@ -83,9 +83,9 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Returns whether a database can lose data. Only a minority can be affected, and each affected peer needs exactly
-    /// one running activation to detect the loss. Without that, a rollback is undetectable, and no rule promises
-    /// otherwise.
+    /// Returns whether a fault is allowed to make a database lose data. Only a minority of the voters can be affected,
+    /// and each affected peer must have exactly one running activation to detect the loss. Otherwise, the rollback
+    /// could be undetectable, and no safety rule covers that case.
     /// </summary>
     private bool MayLose(SimulatedDatabase database)
     {
@@ -94,13 +94,16 @@ internal sealed partial class InjectedFault
             && peers.TrueForAll(peer => peer is { IsLost: false, Processes: [{ Machine.Service: Replica.ServiceState.Running }] });
     }
 
-    /// <summary>Returns whether these peers and the peers that are already lost form a minority.</summary>
+    /// <summary>
+    /// Returns whether <paramref name="peers"/> and the peers that have already lost their storage together form only a
+    /// minority of the voters.
+    /// </summary>
     private bool IsMinority(List<SimulatedPeer> peers)
     {
         if (!world.Operator.IsIdle || world.Invariants.Membership.ConfState.VotersOutgoing.Count > 0)
             return false;
-        // A peer whose marker cannot vouch for its storage needs responses from all other voters, and an earlier
-        // rollback must be detected first.
+        // Allow no further loss in two cases. First, a peer whose durability marker does not match its database needs
+        // responses from all other voters to restart. Second, an earlier rollback must be detected before the next one.
         if (world.Peers.Exists(peer => (world.IsSound(peer) && !peer.IsVouchedFor) || peer is { IsOld: true, IsFound: false }))
             return false;
         IReadOnlyList<Raft.PeerId> voters = world.Invariants.Membership.ConfState.Voters;

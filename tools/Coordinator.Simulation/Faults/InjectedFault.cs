@@ -45,8 +45,8 @@ internal sealed partial class InjectedFault(World world, Prng random)
     private SimulatedPeer? LeadingPeer() => world.Peers.Find(peer => peer.Processes.Exists(process => process.IsLeader));
 
     /// <summary>
-    /// Returns a duration that is usually short, because a fault gains nothing from lasting much longer than an
-    /// election.
+    /// Returns a random fault duration that is usually short, because a fault that lasts much longer than an election
+    /// tests nothing new.
     /// </summary>
     private long Duration() => random.Skewed(20_000, 12_000_000);
 }

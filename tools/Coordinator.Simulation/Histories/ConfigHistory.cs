@@ -67,7 +67,8 @@ internal sealed class ConfigHistory(EventQueue events)
     };
 
     /// <summary>
-    /// Converts a transaction if it has one key, one equality comparison and at most one operation per branch.
+    /// Converts a transaction to an operation of the linearizability model. Returns <see langword="null"/> unless the
+    /// transaction has one key, one equality comparison and at most one operation per branch.
     /// </summary>
     private static ConfigInput.Transact? InputOf(Transaction transaction)
     {
@@ -93,7 +94,10 @@ internal sealed class ConfigHistory(EventQueue events)
         _ => null,
     };
 
-    /// <summary>Converts a result, or returns <see langword="null"/> if it reveals nothing about the key.</summary>
+    /// <summary>
+    /// Converts a command result to an output of the linearizability model, or returns <see langword="null"/> if the
+    /// result reveals nothing about the key.
+    /// </summary>
     private static ConfigOutput? OutputOf(ConfigInput input, CommandResult result) => (input, result.Error) switch
     {
         (_, ErrorCode.ConditionFailed) => new ConfigOutput.Differed(),
@@ -107,7 +111,8 @@ internal sealed class ConfigHistory(EventQueue events)
     private static ConfigOutput.Transacted OutputOf(ConfigInput.Transact transaction, CommandResult result)
     {
         bool isThen = result.Outcome == Outcome.Done;
-        // The response to a retry contains only the branch and the revision.
+        // The response to a retried transaction reports only which branch ran and the revision, so the operation's own
+        // result can be unknown.
         ConfigOutput? told = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
         {
             (ConfigAction.Get, [{ Entry: { } entry }]) => FoundIn(entry),
@@ -129,6 +134,8 @@ internal sealed class ConfigHistory(EventQueue events)
 
     private static ConfigOutput.Found FoundIn(ConfigEntry entry) => new(TextOf(entry.Value), entry.Version, entry.ModifyRevision);
 
-    /// <summary>Returns a value without its padding.</summary>
+    /// <summary>
+    /// Returns a written value as text, without the trailing 'x' characters that the clients add as padding.
+    /// </summary>
     private static string TextOf(ByteString value) => value.ToStringUtf8().TrimEnd('x');
 }

@@ -5,8 +5,9 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Histories;
 
 /// <summary>
-/// Records the clients' lock operations as the clients observed them. These are acquires, releases, reads, withdrawals
-/// caused by cancellations, and a session end for each lock that the session requested.
+/// Records the lock operations as the clients observed them, for the linearizability check. The operations are acquire,
+/// release, read, withdraw (a cancellation that releases a grant) and the end of a session, which is recorded once for
+/// each lock that the session requested.
 /// </summary>
 internal sealed class LockHistory(EventQueue events)
 {
@@ -55,7 +56,8 @@ internal sealed class LockHistory(EventQueue events)
             case Command.OperationOneofCase.AcquireLock when IsPlain(command.AcquireLock.Kind, command.AcquireLock.Name):
                 AcquireEnded(_asked[(command.SessionId, command.RequestId)], result);
                 break;
-            // A cancellation reports how its acquire ended, unless it found neither a wait nor a grant.
+            // The response to a cancellation reports how the canceled acquire request ended, unless that request was
+            // neither waiting nor granted.
             case Command.OperationOneofCase.CancelWait when result.Error == ErrorCode.Ok && FindAsked(command) is { } asked:
                 AcquireEnded(asked, result);
                 break;
@@ -95,7 +97,8 @@ internal sealed class LockHistory(EventQueue events)
             case Outcome.NotAcquired:
                 _requests.Answered(asked.Acquire, new LockOutput.NotAcquired());
                 break;
-            // A token means that the lock was granted first and the withdrawal released it.
+            // A fencing token in the result means that the lock was granted first, and the cancellation then released
+            // it.
             case Outcome.Cancelled when result.Token != 0:
                 _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
                 _requests.Answered(asked.Withdrawal, new LockOutput.Released(result.Token));
@@ -107,7 +110,8 @@ internal sealed class LockHistory(EventQueue events)
             case Outcome.None when result is { Error: ErrorCode.LockAlreadyHeld, Token: not 0 }:
                 _requests.Answered(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
                 break;
-            // Without a token, the session was only waiting for the lock in another request.
+            // The request was rejected without observing the lock's holder. For `LockAlreadyHeld` without a token, the
+            // session was only waiting for the lock in another request.
             case Outcome.None when result.Error is ErrorCode.LockAlreadyHeld or ErrorCode.TooManyWaiters or ErrorCode.TooManyHoldings:
                 _requests.HadNoEffect(asked.Acquire);
                 break;
@@ -128,8 +132,10 @@ internal sealed class LockHistory(EventQueue events)
         return found;
     }
 
+    /// <summary>An acquire request that a client has sent.</summary>
     /// <param name="Acquire">
-    /// The command that identifies the acquire. All of its cancellations share one separate withdrawal operation.
+    /// The command that identifies the request. All cancellations of the request are recorded as one separate
+    /// operation, which <c>Withdrawal</c> identifies.
     /// </param>
     private sealed record AskedLock(string Name, Command Acquire)
     {

@@ -3,8 +3,8 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Histories;
 
 /// <summary>
-/// Records the end of a session once for each lock that it requested. Each such operation is invoked when the session
-/// could have ended, and returns when the session is known to have ended.
+/// Adds the end of a session to the lock history, as one operation for each lock that the session requested. Each
+/// operation starts when the session could first have ended, and completes when the session is known to have ended.
 /// </summary>
 internal sealed class LockSession(long id)
 {
@@ -32,7 +32,8 @@ internal sealed class LockSession(long id)
 
     public void HasEnded(RequestRecorder<LockInput, LockOutput> requests)
     {
-        // If the session ended earlier than allowed, invoking the end only now exposes the violation.
+        // Start the operation now if it has not started yet. If the session ended earlier than it was allowed to, this
+        // late start makes the linearizability check fail.
         MayEnd(requests);
         _hasEnded = true;
         foreach (LockEnd end in _locks)

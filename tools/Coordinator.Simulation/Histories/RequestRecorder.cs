@@ -3,10 +3,11 @@ using Coordinator.Simulation.Linearizability;
 
 namespace Coordinator.Simulation.Histories;
 
-/// <summary>Builds a history from client requests.</summary>
+/// <summary>Builds an operation history for the linearizability check from client requests.</summary>
 /// <remarks>
-/// A request is one operation no matter how often it is sent. The first attempt invokes it, the first final response
-/// completes it, and everything else is ignored (rule 14). A request without a response stays pending forever.
+/// A request is one operation no matter how often it is sent. The first attempt starts the operation, the first final
+/// response completes it, and everything else is ignored (safety rule 14). A request without a response stays pending
+/// forever.
 /// </remarks>
 internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
     where TInput : class
@@ -19,7 +20,9 @@ internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
 
     public IReadOnlyList<HistoryEvent<TInput, TOutput>> History => _recorder.History();
 
-    /// <summary>Records an attempt.</summary>
+    /// <summary>
+    /// Records that a client has sent a request. Only the first attempt starts an operation in the history.
+    /// </summary>
     /// <param name="request">An object that identifies the request by reference.</param>
     public void Sent(int client, object request, TInput input)
     {

@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that votes, vote requests and acknowledgments are sent only after the term, vote and log that they depend on
-/// are in the database (rule 5).
+/// are in the database (safety rule 5).
 /// </summary>
 internal sealed class AckedIsDurable : Invariant
 {
@@ -23,8 +23,8 @@ internal sealed class AckedIsDurable : Invariant
         {
             case { Type: MessageType.AppResp, Reject: false }:
                 Require(row.HardState.Term >= message.Term, () => $"{Say(envelope)}, but the stored term is {row.HardState.Term}");
-                // One write can skip a term's entries and store a later term's instead, which is equivalent to writing
-                // both in turn.
+                // The acknowledged entries may be missing if a later term is stored. One write can combine two updates
+                // and store only the later term's entries, which is equivalent to writing both in turn.
                 Require(
                     row.LastIndex >= message.Index || row.HardState.Term > message.Term,
                     () => $"{Say(envelope)}, but the stored log ends at {row.LastIndex}");
@@ -34,8 +34,8 @@ internal sealed class AckedIsDurable : Invariant
                 break;
             case { Type: MessageType.Vote }:
                 RequireVote(row, envelope, process.Peer);
-                // The request is obsolete if another leader has been elected since, whose entries were in the same
-                // write.
+                // Skip the check if this peer is no longer a candidate in that term. The same write may have replaced
+                // its last entry with the entries of a newly elected leader.
                 bool isOver = process.Machine!.Raft.State != RaftState.Candidate || process.Machine.Raft.Term != message.Term;
                 Require(
                     row.TermAt(message.Index) == message.LogTerm || isOver,

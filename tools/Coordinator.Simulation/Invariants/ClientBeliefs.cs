@@ -5,7 +5,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks mutual exclusion from the clients' point of view. Two clients that respect their deadlines never believe that
-/// they hold the same lock at the same time (rule 13), and the tokens of a lock increase (rule 18).
+/// they hold the same lock at the same time (safety rule 13), and the tokens of a lock increase (safety rule 18).
 /// </summary>
 internal sealed class ClientBeliefs
 {
@@ -18,7 +18,10 @@ internal sealed class ClientBeliefs
         Continue(name, client, token);
     }
 
-    /// <summary>Records that a client relies on a lock again after a period of inactivity.</summary>
+    /// <summary>
+    /// Records that a client relies on a lock that it was granted earlier, for example after its machine woke from
+    /// sleep.
+    /// </summary>
     public void Continue(string name, SimulatedClient client, long token)
     {
         Require(

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks that a client's own deadline has passed by the time its session expires (rule 13).</summary>
+/// <summary>Checks that a client's own deadline has passed by the time its session expires (safety rule 13).</summary>
 internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 {
     private readonly Dictionary<long, SessionBelief> _sessions = [];

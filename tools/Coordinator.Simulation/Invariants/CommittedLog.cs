@@ -1,6 +1,9 @@
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>The group's history as first applied by any replica. It is contiguous and append-only.</summary>
+/// <summary>
+/// The committed log entries of the group, each recorded when the first replica applied it. The invariants call this
+/// the history. It is contiguous and append-only.
+/// </summary>
 internal sealed class CommittedLog(long baseIndex)
 {
     private readonly List<CommittedEntry> _entries = [];

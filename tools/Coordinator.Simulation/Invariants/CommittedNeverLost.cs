@@ -7,8 +7,9 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a committed entry is durable on a quorum when it is committed, that every response refers to the
-/// history, and that every replica has the whole history at the end.
+/// Checks that committed entries are never lost. An entry must be durable on a quorum when it is committed, and every
+/// response must refer to a committed entry. At the end of the run, every intact replica must have applied all
+/// committed entries.
 /// </summary>
 internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : Invariant
 {
@@ -18,8 +19,8 @@ internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : 
     {
         World now = world();
         PeerId[] durable = [.. now.Peers.Where(peer => peer.IsLost || Holds(peer.Database.Find(peer.Key), entry)).Select(peer => peer.Id)];
-        // Entries that are committed together with a membership change were committed by the previous membership's
-        // quorum.
+        // Accept a quorum of either the current or the previous membership. Entries that were committed together with a
+        // membership change were committed by the previous one.
         Require(
             IsQuorum(now.Invariants.Membership.ConfState, durable) || IsQuorum(now.Invariants.EarlierMembership.ConfState, durable),
             () => $"entry {entry.Index} of term {entry.Entry.Term} was applied, but is durable only on {string.Join(' ', durable)}");

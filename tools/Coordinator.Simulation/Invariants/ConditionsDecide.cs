@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a conditional put or delete is executed if and only if its condition holds at its position in the log.
+/// Checks that a conditional configuration write or delete is executed if and only if its condition holds at its
+/// position in the log.
 /// </summary>
 internal sealed class ConditionsDecide(ConfigLedger ledger) : Invariant
 {

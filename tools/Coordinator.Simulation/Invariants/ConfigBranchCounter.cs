@@ -4,13 +4,18 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Counts the configuration branches that a run has covered. It checks no invariant.</summary>
+/// <summary>
+/// Counts which outcomes of configuration commands a simulation run has covered. It checks no invariant.
+/// </summary>
 internal sealed class ConfigBranchCounter(ConfigLedger ledger, Happenings happenings)
 {
     private readonly Dictionary<(long Session, long Request), Term> _transactions = [];
     private long _compacted = ledger.Compacted;
 
-    /// <summary>Counts an entry. Call this before the holding ledger processes the entry.</summary>
+    /// <summary>
+    /// Counts the configuration outcomes of a committed entry. Call this before the <see cref="HoldingLedger"/>
+    /// processes the entry.
+    /// </summary>
     public void Committed(CommittedEntry entry, bool isNew)
     {
         foreach ((string key, ConfigVersion version) in ledger.LastChanges)

@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Models compaction, both by command and by the limits on the history's count, age in log time and size.
+/// The part of the reference model that compacts the configuration history, either on command or when the history
+/// exceeds its limits on revision count, age or size.
 /// </summary>
 internal sealed partial class ConfigLedger
 {

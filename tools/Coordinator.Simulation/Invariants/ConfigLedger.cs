@@ -19,7 +19,7 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
 
     public long Revision { get; private set; } = baseIndex;
 
-    /// <summary>The wall-clock time according to the entries.</summary>
+    /// <summary>The current wall-clock time as recorded in the committed log entries.</summary>
     public long UnixMs { get; private set; }
 
     /// <summary>The changes that the last entry made.</summary>
@@ -28,7 +28,9 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
     /// <summary>The revision that the last entry's command created, or 0 if it created none.</summary>
     public long LastRevisionOfCommand { get; private set; }
 
-    /// <summary>Called for each executed configuration command before the ledger applies it.</summary>
+    /// <summary>
+    /// A callback that is invoked for each executed configuration command, before this model applies the command.
+    /// </summary>
     public Action? Executing { get; set; }
 
     /// <summary>Returns a key's current entry, or <see langword="null"/> if the key does not exist.</summary>
@@ -47,15 +49,17 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
 
     public ConfigVersion? AtRevision(string key, long revision) => Last(key, version => version.Revision <= revision);
 
-    /// <summary>Returns the revision after an entry.</summary>
-    /// <param name="index">The entry's index, or 0 for the time before any response.</param>
+    /// <summary>Returns the configuration revision after a log entry was applied.</summary>
+    /// <param name="index">The entry's index, or 0 for the initial state.</param>
     public long RevisionAt(long index) => _after[(int)Math.Max(0, index - _baseIndex)].Revision;
 
     /// <summary>Returns the oldest revision that could be read after an entry.</summary>
     public long CompactedAt(long index) => _after[(int)(index - _baseIndex)].Compacted;
 
-    /// <summary>Applies an entry to the ledger.</summary>
-    /// <param name="isNew">Whether no earlier entry has executed the same request.</param>
+    /// <summary>Applies a committed log entry to this model.</summary>
+    /// <param name="isNew">
+    /// <see langword="false"/> if the entry is a retry of a request that an earlier entry has executed.
+    /// </param>
     public void Follow(CommittedEntry entry, bool isNew)
     {
         LastChanges.Clear();
@@ -66,7 +70,7 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
         long toldMs = entry.Command?.UnixMs ?? 0;
         if (toldMs > UnixMs || (toldMs > 0 && toldMs < UnixMs - CoordinationState.ClocksDifferMs))
             UnixMs = toldMs;
-        // Sessions that the timestamp expires end before the command runs (rule 10).
+        // End the sessions that this entry's timestamp expires before executing its command (safety rule 10).
         EndSessions(entry, isDue: true);
         if (isNew && entry.Command is { } command && ConfigCommands.Knows(command.OperationCase)
             && HoldingLedger.IsExecuted(entry.Result.Error) && !HoldingLedger.IsForbidden(entry.Result.Error)

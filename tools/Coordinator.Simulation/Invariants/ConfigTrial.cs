@@ -50,8 +50,8 @@ internal sealed class ConfigTrial(ConfigLedger ledger, long sessionId)
     }
 
     /// <summary>
-    /// Rolls back a prefix. Keys that are currently bound to a session are unchanged, and formerly bound values are not
-    /// restored.
+    /// Rolls back the keys under a prefix to an earlier revision. Keys that are currently bound to a session are not
+    /// changed. A value that was bound to a session at that revision is not restored.
     /// </summary>
     public void RollBack(string prefix, long revision)
     {

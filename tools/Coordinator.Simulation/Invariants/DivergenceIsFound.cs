@@ -7,8 +7,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that replicas with intact storage have the same contents at each state check, and that the verified hash is
-/// theirs. A replica with a different hash must be quarantined when it applies that result (rule 9).
+/// Checks that diverging replicas are detected (safety rule 9). Replicas with intact storage must have the same state
+/// hash at each <c>CheckState</c> entry, and the hash that the leader declares correct must be theirs. A replica with a
+/// different hash must be quarantined when it applies that declaration.
 /// </summary>
 internal sealed class DivergenceIsFound : Invariant
 {
@@ -44,7 +45,8 @@ internal sealed class DivergenceIsFound : Invariant
 
     private void Follow(PeerProcess process, long index, CheckState? check)
     {
-        // A gap means that a snapshot replaced the state, which also discards the previous marker.
+        // A gap in the applied indexes means that a snapshot replaced the state. The replica then discards its previous
+        // state hash, so discard it here too.
         bool goesOn = _altered.TryGetValue(process, out (long Applied, long Index, ulong Hash) marker) && marker.Applied == index - 1;
         marker = goesOn ? marker with { Applied = index } : (index, 0, 0);
         if (check is not null)

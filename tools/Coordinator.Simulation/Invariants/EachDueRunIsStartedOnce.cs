@@ -7,11 +7,13 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each due run of a job is started once, and again only as its holder or an operator requested.
+/// Checks that each due run of a job is started once, and is started again only if its holder or an operator requested
+/// that.
 /// </summary>
 /// <remarks>
-/// Runs do not overlap, use the current schedule, and never start before a silo's clock has reached their time. No
-/// other start is rejected, and a job's followers are notified of changes immediately.
+/// Runs must not overlap, must use the current schedule, and must not start before some silo's clock has reached their
+/// due time. A start that meets these conditions must not be rejected. The sessions that registered a job must be
+/// notified of its changes immediately.
 /// </remarks>
 internal sealed class EachDueRunIsStartedOnce : Invariant
 {

@@ -5,7 +5,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that no write of an older activation is committed after a newer activation, and that no write is committed
-/// twice or out of order (rule 3).
+/// twice or out of order (safety rule 3).
 /// </summary>
 internal sealed class EpochFence : Invariant
 {

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a request is executed at most once, no matter how often it arrives (rules 14 and 15). No value is
+/// Checks that a request is executed at most once, no matter how often it arrives (safety rules 14 and 15). No value is
 /// written twice, a retry returns the first result, and every client response matches the log.
 /// </summary>
 internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
@@ -40,7 +40,7 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
     {
         if (command.RequestId == 0 || command.OperationCase is Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession)
             return;
-        // The client ignores the response to a late copy of a request that it has revoked (rule 30).
+        // The client ignores the response to a late copy of a request that it has revoked (safety rule 30).
         if (answer.Result.Error is ErrorCode.RequestMismatch or ErrorCode.RequestIdStale && _revoked.Contains((command.SessionId, command.RequestId)))
             return;
         Require(

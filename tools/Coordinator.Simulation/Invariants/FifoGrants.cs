@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that waiters are granted in log order in every queue (rule 20). The exceptions are an upgrade, the candidate
-/// that a leader has named, and a request that passes a waiter for several resources.
+/// Checks that waiters are granted in log order in every queue (safety rule 20). Three kinds of requests can go first:
+/// an upgrade to a write lock, the candidate to which an election's leader hands over, and a request that is allowed to
+/// overtake a waiter for several resources.
 /// </summary>
 internal sealed class FifoGrants(HoldingLedger ledger) : Invariant
 {

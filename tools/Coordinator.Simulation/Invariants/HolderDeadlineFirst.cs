@@ -6,13 +6,15 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a holder's own deadline has passed when the log expires its grant, so that the next holder is alone
-/// (rule 13). This covers all kinds of grants, all holds that share a grant, and leases.
+/// Checks that a holder's own deadline has passed when the log expires its grant, so that it never overlaps with the
+/// next holder (safety rule 13). This covers all kinds of grants, including leases and each reentrant acquisition of a
+/// lock.
 /// </summary>
 internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
 {
     /// <summary>
-    /// The expired grants. The key includes the name, because one entry can grant several names with the same token.
+    /// The grants that have expired in the log. The key includes the resource name, because one entry can grant several
+    /// resources with the same fencing token.
     /// </summary>
     private readonly HashSet<(HoldingKind Kind, string Name, long Session, long Token)> _over = [];
 

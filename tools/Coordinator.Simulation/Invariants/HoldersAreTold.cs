@@ -8,9 +8,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a library client with a live session is notified of involuntarily ended grants and of release requests,
-/// and receives no false notifications. A session watch must complete immediately, and not only at the next progress
-/// mark.
+/// Checks that a client with a live session is notified when one of its grants is revoked or it is asked to release
+/// one, and that it receives no false notifications. A session watch must report such an event immediately, and not
+/// only with its next progress notification.
 /// </summary>
 internal sealed class HoldersAreTold(HoldingLedger ledger) : Invariant
 {
@@ -51,9 +51,13 @@ internal sealed class HoldersAreTold(HoldingLedger ledger) : Invariant
     }
 
     /// <summary>
-    /// Returns the ledger's claim for each name of a grant, or <see langword="null"/> for a name that is no longer
-    /// held. Below <see cref="FeatureLevels.HoldsApart"/>, a release can end another permit with the same token.
+    /// Returns the model's record for each resource of a client's grant, or <see langword="null"/> for a resource that
+    /// is no longer held.
     /// </summary>
+    /// <remarks>
+    /// Below <see cref="FeatureLevels.HoldsApart"/>, semaphore grants are matched by fencing token only, because a
+    /// release can end a different grant with the same token.
+    /// </remarks>
     private IEnumerable<ObservedClaim?> PartsOf(Holding holding) => holding.Request.Names.Select(name =>
         ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
             && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));

@@ -122,8 +122,8 @@ internal sealed partial class HoldingLedger
     }
 
     /// <summary>
-    /// Reports a lock as expired after the session released its last live hold. The holders of any remaining holds must
-    /// already know that those have expired.
+    /// Reports a lock as expired after its session has released the last acquisition that was still valid. Any
+    /// remaining reentrant acquisitions have passed their maximum hold time, and the client must already know that.
     /// </summary>
     private void TellWhoIsLeft(ObservedClaim held)
     {
@@ -141,7 +141,7 @@ internal sealed partial class HoldingLedger
 
     private void Acquire(Command command, CommandResult result, ApplyEffects effects)
     {
-        // A reentrant acquire creates no new grant.
+        // A reentrant acquire request creates no new grant, and only adds to the existing one.
         if (result.Holds > 0)
         {
             ObservedClaim entered = HeldBy(command, command.AcquireLock.Kind, command.AcquireLock.Name, result.Token).Single();
@@ -208,7 +208,8 @@ internal sealed partial class HoldingLedger
     }
 
     /// <summary>
-    /// Applies a cancellation. A result with a token means that the lock was granted first and then released.
+    /// Applies the cancellation of an acquire request to the model. A result with a fencing token means that the lock
+    /// was granted first and the cancellation released it.
     /// </summary>
     private void Cancel(Command command, CommandResult result)
     {
@@ -223,7 +224,8 @@ internal sealed partial class HoldingLedger
             {
                 Downgrade(held, held.RequestId);
             }
-            // Below FeatureLevels.HoldsApart, canceling the first acquire ends all of the session's holds.
+            // Below FeatureLevels.HoldsApart, canceling the first acquire request also ends the session's reentrant
+            // acquisitions of the lock.
             else if (isEntered ? held.EndHold(cancel.RequestId, LogTimeUs) : isMeant && !held.IsOwnOver && (!AreHoldsApart || EndOwn(held)))
             {
                 TellWhoIsLeft(held);

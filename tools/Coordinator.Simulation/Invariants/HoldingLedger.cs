@@ -41,18 +41,24 @@ internal sealed partial class HoldingLedger
     public Action<ObservedClaim>? Granting { get; set; }
 
     /// <summary>
-    /// Called after a claim is queued. It is also called for a claim that was rejected as a deadlock, as if that claim
-    /// were queued.
+    /// A callback that is invoked after an acquire request is queued. It is also invoked, with <see langword="true"/>,
+    /// for a request that was rejected as a deadlock, which is temporarily treated as queued.
     /// </summary>
     public Action<ObservedClaim, bool>? Waits { get; set; }
 
     /// <summary>Called for each wait that ended without a grant, and for each grant that ended.</summary>
     public Action<ObservedClaim>? Ended { get; set; }
 
-    /// <summary>Called for each grant that expired, or whose remaining holds have all expired.</summary>
+    /// <summary>
+    /// A callback that is invoked for each grant that expired. This includes a lock whose remaining reentrant
+    /// acquisitions have all passed their maximum hold time.
+    /// </summary>
     public Action<ObservedClaim>? RanOut { get; set; }
 
-    /// <summary>Returns whether rule 20 lets other requests pass the waiter under some conditions.</summary>
+    /// <summary>
+    /// Returns whether other requests are sometimes allowed to overtake a waiter, which is the case if it waits for
+    /// several resources (safety rule 20).
+    /// </summary>
     public bool CanBePassed(ObservedClaim waiter) => waiter.IsOneOfSeveral && Level >= FeatureLevels.YieldingReservations;
 
     public bool IsAlive(long session) => _sessions.Contains(session);
@@ -67,7 +73,9 @@ internal sealed partial class HoldingLedger
         return view;
     }
 
-    /// <summary>Applies an entry to the resource views.</summary>
+    /// <summary>
+    /// Updates the modeled holders and waiters from the result and side effects of a committed log entry.
+    /// </summary>
     public void Follow(long index, long stampUs, Command? command, CommandResult result, ApplyEffects effects)
     {
         _index = index;
@@ -77,7 +85,7 @@ internal sealed partial class HoldingLedger
             End(ended);
         foreach (EndedSession ended in effects.SessionsEnded)
             EndSession(ended);
-        // Expirations come before the command, and queues are served after it (rule 10).
+        // Expirations come before the command, and queues are served after it (safety rule 10).
         foreach (WaitEnded ended in effects.WaitsEnded)
         {
             if (ended.Result.Outcome != Outcome.Granted)
@@ -147,7 +155,9 @@ internal sealed partial class HoldingLedger
         }
     }
 
-    /// <summary>Records a grant of all parts of a claim at once, as rule 20 requires.</summary>
+    /// <summary>
+    /// Records that an acquire request was granted all of its resources at once, as safety rule 20 requires.
+    /// </summary>
     private void Grant(List<ObservedClaim> claim, CommandResult result)
     {
         foreach (ObservedClaim part in claim)

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// One resource according to the log's results, with its current holders, its waiters and its holders at each past
-/// index.
+/// The model of one resource, derived from the results in the log. It contains the current holders and waiters, and the
+/// holders at each past log index.
 /// </summary>
 internal sealed class HoldingView(HoldingKind kind, string name)
 {
@@ -26,7 +26,9 @@ internal sealed class HoldingView(HoldingKind kind, string name)
     /// <summary>The log time until which a lock delay or a minimum hold time blocks the resource.</summary>
     public long KeptOutUntilUs { get; set; }
 
-    /// <summary>The session to which the leader handed over in this entry, or 0 if there is none.</summary>
+    /// <summary>
+    /// The session to which the election's leader handed over in the current log entry, or 0 if there is none.
+    /// </summary>
     public long HeirSessionId { get; set; }
 
     public override string ToString() => $"{Kind} {Name}";

@@ -2,7 +2,10 @@ using Coordinator.Simulation.Cluster;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks that a maximum hold time or an unrenewed lease ends neither early nor late in log time.</summary>
+/// <summary>
+/// Checks that a grant ends exactly when its maximum hold time or lease TTL has passed in log time, neither earlier nor
+/// later.
+/// </summary>
 internal sealed class HoldingsEndInTime(HoldingLedger ledger) : Invariant
 {
     protected override string Name => "grants expire on time";

@@ -6,12 +6,13 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each instance always has one complete version of the settings that was rolled out to it.
+/// Checks that each application instance always has one complete version of the settings, and never a partly applied
+/// rollout.
 /// </summary>
 /// <remarks>
-/// A version consists of the keys of one revision, overlaid only with complete rollouts that targeted one of the
-/// instance's labels at that revision. The keys receive all values of a rollout in the revision that publishes it, and
-/// none earlier. In the end, each instance has the latest keys and every active rollout for it that it has not
+/// An instance's settings must equal the keys at one revision, plus whole rollouts that targeted one of the instance's
+/// labels at that revision. A rollout's values must be written to the keys all at once, in the revision that publishes
+/// it. At the end of the run, each instance must have the latest keys and every active rollout for it that it has not
 /// rejected.
 /// </remarks>
 internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedger config, Happenings happenings) : Invariant
@@ -61,8 +62,9 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     }
 
     /// <summary>
-    /// Returns the allowed sets of rollouts: none, one, or one for each of the two prefixes. An instance may not have
-    /// received a rollout yet, or may have rejected it.
+    /// Returns the combinations of active rollouts that an instance is allowed to have applied: none, one, or one for
+    /// each of the two settings prefixes. An instance can lack a rollout because it has not received it yet or has
+    /// rejected it.
     /// </summary>
     private static IEnumerable<IntendedRelease[]> Choices(IntendedRelease[] live) =>
     [

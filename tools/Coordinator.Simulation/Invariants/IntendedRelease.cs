@@ -1,14 +1,18 @@
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>A rollout that a client intends to perform, and the revisions at which its steps took effect.</summary>
+/// <summary>
+/// A settings rollout that a simulated client intends to perform, and the revisions at which its steps took effect.
+/// </summary>
 /// <param name="First">
-/// The label of the instances that receive it first, or <see langword="null"/> if there is none.
+/// The label of the instances that receive the rollout first, or <see langword="null"/> if it goes to all instances at
+/// once.
 /// </param>
-/// <param name="Changes">The changes. A <see langword="null"/> value deletes its key.</param>
+/// <param name="Changes">The new values by key. A <see langword="null"/> value deletes its key.</param>
 internal sealed record IntendedRelease(string Id, string Prefix, string? First, IReadOnlyList<(string Key, string? Value)> Changes)
 {
     /// <summary>
-    /// The revision at which the rollout started for its label, or <see langword="null"/> if it has not.
+    /// The revision at which the rollout was started for the instances with its label, or <see langword="null"/> if it
+    /// has not started.
     /// </summary>
     public long? OutAt { get; set; }
 

@@ -46,18 +46,21 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called when a configuration command is executed, before the configuration ledger is updated.</summary>
+    /// <summary>
+    /// Called when a configuration command is executed, before the reference model of the configuration is updated.
+    /// </summary>
     public virtual void Configuring(CommittedEntry entry)
     {
     }
 
-    /// <summary>Called when an entry grants a resource, before the resource's view is updated.</summary>
+    /// <summary>Called when a log entry grants a resource, before the reference model records the grant.</summary>
     public virtual void Granting(long index, ObservedClaim claim)
     {
     }
 
     /// <summary>
-    /// Called when a claim is queued. A claim that was rejected as a deadlock is queued for the duration of this call.
+    /// Called when an acquire request joins a wait queue. A request that was rejected as a deadlock is treated as
+    /// queued for the duration of this call.
     /// </summary>
     public virtual void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock)
     {
@@ -68,7 +71,10 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called when the log ends a grant because it, or all of its remaining holds, expired.</summary>
+    /// <summary>
+    /// Called when the log ends a grant because it has expired. This includes a lock whose remaining reentrant
+    /// acquisitions have all expired.
+    /// </summary>
     public virtual void RanOut(long index, ObservedClaim claim)
     {
     }
@@ -78,7 +84,9 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called after a replica's turn, before its effects are executed.</summary>
+    /// <summary>
+    /// Called after a replica has processed a batch of inputs, before the resulting messages and writes are executed.
+    /// </summary>
     public virtual void AfterTurn(PeerProcess process, ReplicaEffects effects)
     {
     }
@@ -128,18 +136,21 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called when a client receives a watch page.</summary>
-    /// <param name="floorRevision">The highest revision that any client had seen when the page was requested.</param>
+    /// <summary>Called when a client receives a batch of watch events.</summary>
+    /// <param name="floorRevision">The highest revision that any client had seen when the batch was requested.</param>
     public virtual void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
     }
 
-    /// <summary>Called when the cluster reports the start revision of a library watch from "now".</summary>
+    /// <summary>
+    /// Called when the cluster reports the first revision of a client library watch that was started from the current
+    /// state.
+    /// </summary>
     public virtual void WatchBegan(ConfigWatch watch, long nextRevision)
     {
     }
 
-    /// <summary>Called when a library consumer takes an item from its watch.</summary>
+    /// <summary>Called when the application takes an event from a watch of the client library.</summary>
     public virtual void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
     {
     }
@@ -175,7 +186,10 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called repeatedly after the faults are healed, while the clients start no new work.</summary>
+    /// <summary>
+    /// Called repeatedly after the faults are healed, while the clients start no new work, to check that all
+    /// notifications are eventually delivered.
+    /// </summary>
     /// <returns>
     /// A description of a notification that is still outstanding, or <see langword="null"/> if there is none.
     /// </returns>

@@ -115,7 +115,8 @@ internal sealed partial class InvariantSet
 
     public static void NotActivated(PeerProcess process, ActivationAnswer answer)
     {
-        // A concurrent takeover is legitimate. A missing row is legitimate only if the peer's storage was lost.
+        // An activation is allowed to fail if another activation took over at the same time. Any other failure, such as
+        // a missing row, is allowed only if the peer has lost its storage.
         if (answer is not ActivationAnswer.Superseded && !process.Owner.IsLost)
             throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {answer}");
         process.Owner.Crash(process);

@@ -23,7 +23,10 @@ internal sealed partial class InvariantSet
     private readonly ConfigBranchCounter _configBranches;
     private CommittedEntry? _committing;
 
-    /// <param name="historiesAlone">Whether to check only the client histories.</param>
+    /// <summary>Creates the invariants for one simulation run.</summary>
+    /// <param name="historiesAlone">
+    /// Whether to check only the linearizability of the client histories and skip all other invariants.
+    /// </param>
     public InvariantSet(
         Scenario scenario, GroupMembership membership, EventQueue events, Trace trace, Happenings happenings,
         Func<World> world, bool historiesAlone)
@@ -120,8 +123,8 @@ internal sealed partial class InvariantSet
     }
 
     /// <summary>
-    /// Fails the run for a write that the database rejects. The current activation knows its row, so such a write is a
-    /// bug in the replica.
+    /// Fails the simulation because the database rejected a write as malformed. The current activation knows the
+    /// contents of its row, so such a write is a bug in the replica.
     /// </summary>
     public static void Refusing(SimulatedRow row, PeerWrite write) => throw new InvariantViolation(
         "well-formed writes",

@@ -18,8 +18,8 @@ internal sealed class LeaderCompleteness(CommittedLog log, Func<World> world) : 
         if (!process.IsLeader || !_checked.Add((process, process.Machine!.Raft.Term)))
             return;
         RawNode raft = process.Machine.Raft;
-        // A vote can be counted so late that the leader of a later term has already committed entries. Skip those
-        // entries.
+        // Skip the entries that were committed in this leader's term or a later one. Votes can arrive so late that a
+        // leader is elected after the leader of a later term has already committed entries.
         for (long index = log.LastIndex; log.Find(index) is { } entry; index--)
         {
             if (entry.AppliedInTerm >= raft.Term)

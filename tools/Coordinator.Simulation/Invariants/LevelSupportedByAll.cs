@@ -6,8 +6,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that the feature level rises only to a level that every member has supported, and that no replica's state has
-/// a level that its process does not support (rule 25).
+/// Checks that the feature level rises only to a level that every member has supported at some time. It also checks
+/// that no replica runs at a level that its process does not support (safety rule 25).
 /// </summary>
 internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
 {

@@ -17,7 +17,8 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed class LinearizableHistories(Scenario scenario, EventQueue events, Happenings happenings) : Invariant
 {
     /// <summary>
-    /// The search budget per key. It is far above the usual need, because an undecided result counts as a violation.
+    /// The maximum number of search steps that the linearizability checker can take for one key. It is far above the
+    /// usual need, because a search that runs out of steps counts as a violation.
     /// </summary>
     private const long StepsMax = 10_000_000;
 
@@ -54,8 +55,8 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     }
 
     /// <summary>
-    /// Records the earliest expiration of a session, which is one TTL, adjusted for clock drift, after its last
-    /// acknowledged keep-alive was sent (rule 11).
+    /// Records the earliest time at which a session is allowed to expire. This is one TTL after its last acknowledged
+    /// keep-alive was sent, adjusted for clock drift (safety rule 11).
     /// </summary>
     public override void SessionAnswered(SessionBelief session, long sentUs)
     {

@@ -4,9 +4,9 @@ using Coordinator.Simulation.Clients;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a linearizable read reflects every request that completed before it started (Raft §6.4, rule 6), and
-/// that every read returns the state at the index that it reports. The log orders all other operations, so this is
-/// sufficient for linearizability.
+/// Checks that a linearizable read reflects every request that completed before it started (Raft thesis §6.4, safety
+/// rule 6), and that every read returns the state at the index that it reports. The log orders all other operations, so
+/// this is sufficient for linearizability.
 /// </summary>
 internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, ConfigLedger config) : Invariant
 {

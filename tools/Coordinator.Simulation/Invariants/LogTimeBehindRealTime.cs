@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that the log time between two timestamps never exceeds the real time between their proposals (rules 10 and
-/// 11). Log time can lag but never runs ahead, and an entry's timestamp is never below its leader's starting time.
+/// Checks that log time never runs ahead of real time (safety rules 10 and 11). The difference between the timestamps
+/// of two entries must not exceed the real time between their proposals, adjusted for clock drift.
 /// </summary>
 internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events) : Invariant
 {

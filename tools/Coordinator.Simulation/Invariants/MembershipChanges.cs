@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that the quorums of successive memberships overlap, because they differ by one voter or use a joint
-/// configuration (Raft §6). It also checks that a peer ID is never reused (rule 1) and that Raft's configuration equals
+/// configuration (Raft §6). It also checks that a peer ID is never reused (safety rule 1) and that Raft's configuration equals
 /// the replicated membership.
 /// </summary>
 internal sealed class MembershipChanges(GroupMembership first, Happenings happenings) : Invariant
@@ -37,7 +37,8 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
                 Require(_storages[peer.Id] == peer.StorageId, () => $"entry {entry.Index} changes the storage ID of peer {peer.Id}");
         }
         _last = now;
-        // The leader stepped down at this entry, so only its vote for itself shows that it was the leader.
+        // Count the case in which a leader removed itself from the group. It has already stepped down at this entry, so
+        // it is recognized by its vote for itself in the entry's term.
         if (process.Machine!.Raft.Vote == process.Peer && process.Machine.Raft.Term == entry.Entry.Term && !to.Contains(process.Peer))
             happenings.Count(Happening.LeaderLeft);
     }

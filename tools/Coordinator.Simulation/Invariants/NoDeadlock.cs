@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire is rejected as a deadlock if and only if it would close a cycle of sessions that do nothing
-/// but wait.
+/// Checks that an acquire request is rejected as a deadlock if and only if it would create a cycle of sessions that can
+/// do nothing but wait for each other.
 /// </summary>
 internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
 {

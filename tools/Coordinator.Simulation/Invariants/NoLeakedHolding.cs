@@ -5,8 +5,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire that ended without the lock is never granted later, and that a client with that result
-/// neither holds nor waits for it (rule 16). After all clients have stopped, nothing is held.
+/// Checks that an acquire request that failed or was canceled is never granted later, and that it is neither held nor
+/// waiting once its client has received that result (safety rule 16). After all clients have stopped, no locks or
+/// sessions may remain.
 /// </summary>
 internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
 {
@@ -35,7 +36,7 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
             return;
         ObservedClaim? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault(
             claim => claim.SessionId == command.SessionId && claim.RequestId == ended && !claim.IsOwnOver);
-        // After a canceled upgrade, the shared lock remains.
+        // A canceled upgrade to a write lock is an exception, because the client keeps its read lock.
         Require(
             left is null or { IsUpgrade: true, IsHeld: true, IsShared: true },
             () => $"client {client.Number} was informed that request {ended} acquired nothing, but {left} exists");

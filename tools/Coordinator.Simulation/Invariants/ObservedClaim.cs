@@ -2,12 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>One acquire's wait for one resource and its later grant, according to the results of the entries.</summary>
+/// <summary>
+/// The model of one acquire request for one resource, first while it waits and then while it is granted. It is derived
+/// from the results of the log entries.
+/// </summary>
 internal sealed class ObservedClaim
 {
     public required HoldingView View { get; init; }
 
-    /// <summary>The log index of the acquire.</summary>
+    /// <summary>The log index of the acquire request.</summary>
     public required long WaitIndex { get; init; }
 
     /// <summary>The session, or 0 for a lease.</summary>
@@ -15,7 +18,7 @@ internal sealed class ObservedClaim
 
     public long RequestId { get; init; }
 
-    /// <summary>For an upgrade, the request whose hold becomes exclusive.</summary>
+    /// <summary>For an upgrade, the ID of the earlier acquire request whose read lock becomes a write lock.</summary>
     public long UpgradedRequestId { get; init; }
 
     /// <summary>The zero-based position of this resource in the request.</summary>
@@ -26,10 +29,12 @@ internal sealed class ObservedClaim
 
     public bool IsShared { get; set; }
 
-    /// <summary>Whether the claim is shared and has the right to upgrade.</summary>
+    /// <summary>Whether this is an upgradeable read lock.</summary>
     public bool IsUpgradeable { get; set; }
 
-    /// <summary>For a granted upgrade, whether it becomes upgradeable again when it is downgraded.</summary>
+    /// <summary>
+    /// For a granted upgrade to a write lock, whether a downgrade turns it back into an upgradeable read lock.
+    /// </summary>
     public bool WasUpgradeable { get; set; }
 
     /// <summary>The number of permits for a semaphore, and otherwise 0.</summary>
@@ -47,7 +52,9 @@ internal sealed class ObservedClaim
 
     public long LockDelayUs { get; set; }
 
-    /// <summary>The minimum time after the grant during which no other claim gets the resource.</summary>
+    /// <summary>
+    /// The minimum hold time. No other request gets the resource until this time after the grant has passed.
+    /// </summary>
     public long AtLeastUs { get; init; }
 
     /// <summary>The log time at which the request was queued or, once it is held, granted.</summary>
@@ -75,32 +82,39 @@ internal sealed class ObservedClaim
     /// <summary>The log time at which the grant expires.</summary>
     public long EndsUs { get; set; } = long.MaxValue;
 
-    /// <summary>The log time at which the original acquire's hold expires.</summary>
+    /// <summary>
+    /// The log time at which the maximum hold time of the session's first acquisition of the lock ends.
+    /// </summary>
     public long OwnEndsUs { get; set; } = long.MaxValue;
 
     public bool IsHeld => Token != 0;
 
-    /// <summary>The session's additional reentrant holds.</summary>
+    /// <summary>The additional times that the session has acquired this lock reentrantly.</summary>
     public List<(long Request, bool IsShared, long EndsUs)> Entered { get; } = [];
 
-    /// <summary>Whether the original acquire's hold has ended, so that only reentrant holds remain.</summary>
+    /// <summary>
+    /// Whether the session's first acquisition of the lock has been released, so that only reentrant acquisitions
+    /// remain.
+    /// </summary>
     public bool IsOwnOver { get; set; }
 
-    /// <summary>Whether the original acquire's hold no longer needs exclusive access.</summary>
+    /// <summary>
+    /// Whether the session's first acquisition of the lock has been downgraded and no longer needs exclusive access.
+    /// </summary>
     public bool IsOwnShared { get; set; }
 
     /// <summary>Downgrades an exclusive grant to a shared grant.</summary>
     public void MakeShared() => (IsShared, IsUpgradeable, IsKept) = (true, IsUpgradeable || WasUpgradeable, false);
 
-    /// <summary>Sets the expiration to that of the longest hold.</summary>
+    /// <summary>Sets the grant's expiration time to the latest expiration time among its acquisitions.</summary>
     public void SetEnd() => EndsUs = Entered.Select(one => one.EndsUs).Append(IsOwnOver ? 0 : OwnEndsUs).Max();
 
-    /// <summary>Ends one hold.</summary>
-    /// <param name="request">The hold's request ID, or 0 for the most recent hold.</param>
-    /// <returns>Whether no unexpired hold remains.</returns>
+    /// <summary>Releases one of the session's acquisitions of the lock.</summary>
+    /// <param name="request">The ID of the acquire request to release, or 0 for the most recent one.</param>
+    /// <returns>Whether no unexpired acquisition remains.</returns>
     public bool EndHold(long request, long logTimeUs)
     {
-        // A release without a request ID prefers a hold without one.
+        // A release that specifies no request ID ends an acquisition that has no request ID, if there is one.
         int entered = request == 0 ? Entered.FindLastIndex(one => one.Request == 0) : Entered.FindIndex(one => one.Request == request);
         if (entered < 0 && (request == 0 || IsOwnOver))
             entered = Entered.Count - 1;
@@ -113,7 +127,9 @@ internal sealed class ObservedClaim
         return EndsUs <= logTimeUs;
     }
 
-    /// <summary>Marks one hold as no longer needing exclusive access.</summary>
+    /// <summary>
+    /// Downgrades one of the session's acquisitions of the lock, so that it no longer needs exclusive access.
+    /// </summary>
     public void ShareHold(long request)
     {
         int entered = Entered.FindIndex(one => one.Request == request);

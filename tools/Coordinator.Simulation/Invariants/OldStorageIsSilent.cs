@@ -5,8 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a peer whose database was rolled back sends only storage queries and their responses, and no votes,
-/// acknowledgments or entries (rule 4).
+/// Checks that a peer whose database was rolled back sends no votes, acknowledgments or entries (safety rule 4). It can
+/// send only the messages with which peers check each other's storage for a rollback.
 /// </summary>
 internal sealed class OldStorageIsSilent : Invariant
 {

@@ -12,11 +12,12 @@ internal sealed class PlainJob(string name)
 
     public bool IsPaused { get; set; }
 
-    /// <summary>The schedule that each following session has registered.</summary>
+    /// <summary>The schedule that each session has registered for this job, by session ID.</summary>
     public Dictionary<long, string> Followers { get; } = [];
 
     /// <summary>
-    /// The log time at which a follower of the current schedule last expired, or <see langword="null"/> if none has.
+    /// The log time at which a session with the job's current schedule last expired, or <see langword="null"/> if none
+    /// has.
     /// </summary>
     public long? ExpiredUs { get; set; }
 
@@ -30,18 +31,23 @@ internal sealed class PlainJob(string name)
 
     public StartedTimes Started { get; } = new();
 
-    /// <summary>The attempts whose grants were delivered to a client.</summary>
+    /// <summary>
+    /// The due times and attempt numbers of the runs that have been started. A run whose lock never reached its client
+    /// is removed again.
+    /// </summary>
     public HashSet<(long DueMs, int Attempt)> Runs { get; } = [];
 
     /// <summary>The current run, or <see langword="null"/> if none is in progress.</summary>
     public PlainRun? Run { get; set; }
 
-    /// <summary>A run that can start without a new due time, or <see langword="null"/> if there is none.</summary>
+    /// <summary>
+    /// A retry or manually requested run that is waiting to be started, or <see langword="null"/> if there is none.
+    /// </summary>
     public PlainRun? Waiting { get; set; }
 }
 
-/// <summary>A run in the reference model.</summary>
-/// <param name="Token">The run's token, or 0 if it has not started.</param>
+/// <summary>A job run in the reference model.</summary>
+/// <param name="Token">The fencing token of the run's lock, or 0 if the run has not started.</param>
 /// <param name="NotBeforeUs">The earliest start, in log time.</param>
-/// <param name="Losses">The number of consecutive lost attempts.</param>
+/// <param name="Losses">The number of consecutive attempts that ended without a result.</param>
 internal sealed record PlainRun(long DueMs, int Attempt, bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0);

@@ -15,18 +15,27 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     private const long ReturnUs = 60_000_000;
     private const long ClocksApartMs = 60_000;
 
-    /// <summary>The retry delay, indexed by the number of consecutive losses.</summary>
+    /// <summary>
+    /// The delay before a job run is retried, indexed by the number of consecutive attempts that ended without a
+    /// result.
+    /// </summary>
     private static readonly long[] WaitsUs = [0, 0, 10_000_000, 20_000_000, 40_000_000, 80_000_000, 160_000_000, 300_000_000];
 
     private readonly SortedDictionary<string, PlainJob> _jobs = new(StringComparer.Ordinal);
 
     public IEnumerable<PlainJob> All => _jobs.Values;
 
-    /// <summary>Applies an entry that was not a retry.</summary>
-    /// <returns>A description of what is wrong with its result, or <see langword="null"/> if it is correct.</returns>
+    /// <summary>
+    /// Applies a log entry to the model and checks its result. Pass a <see langword="null"/> command for a retried
+    /// request.
+    /// </summary>
+    /// <returns>
+    /// A description of what is wrong with the entry's result, or <see langword="null"/> if it is correct.
+    /// </returns>
     public string? Follow(long index, long logTimeUs, Command? command, CommandResult result, IReadOnlyList<EndedSession> ended)
     {
-        // Expired sessions end before the command runs. The command itself ends the other sessions.
+        // Sessions that expired end before the entry's command runs. Sessions that the command closed or revoked are
+        // ended afterward.
         foreach (EndedSession session in ended.Where(session => session.Reason == SessionEndReason.Expired))
             EndSession(session, logTimeUs);
         ErrorCode? expected = command switch
@@ -166,7 +175,9 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 
     private static long BeginningAt(long unixMs, long dueMs) => Math.Max(1, dueMs == 0 ? unixMs : Math.Min(unixMs, dueMs - 1));
 
-    /// <summary>Ends a run whose lock the command released in any way.</summary>
+    /// <summary>
+    /// Ends a job run whose lock is no longer held after a command, whether the lock was released, canceled or revoked.
+    /// </summary>
     private static void EndRun(PlainJob job, Command? command, long logTimeUs)
     {
         bool isTakenBack = command is { CancelWait: not null } or { ReleaseLock.Unused: true };

@@ -7,8 +7,9 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a quiesced peer has no pending deadlines and no pending storage operations. When the leader quiesces,
-/// all members must have stored the whole log and its commit index (rule 24).
+/// Checks that a peer that has stopped its timers in an idle group (quiesced) has no pending deadlines and no pending
+/// storage operations. When the leader quiesces, all members must have stored the whole log and its commit index
+/// (safety rule 24).
 /// </summary>
 internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invariant
 {

@@ -4,10 +4,11 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks that a read at a revision returns, on any replica, exactly the state at that revision.</summary>
+/// <summary>Checks that a read at a past revision returns exactly the state at that revision, on any replica.</summary>
 /// <remarks>
-/// It fails as compacted only if the revision was compacted at the response's index. It fails as a future revision only
-/// if the whole group, and not just the replica, had not reached that revision (rule 22).
+/// The read may fail with <c>Compacted</c> only if the revision was compacted at the response's log index. It may fail
+/// with <c>RevisionInFuture</c> only if the whole group, and not just the replica, had not reached that revision
+/// (safety rule 22).
 /// </remarks>
 internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings) : Invariant
 {

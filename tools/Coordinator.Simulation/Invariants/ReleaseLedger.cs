@@ -4,9 +4,9 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A reference model of which rollouts were active for which labels and when. It uses none of the product's rollout
-/// code. The initiating client declares each rollout's changes and target, and only the rollout states are read from
-/// the committed entries.
+/// A reference model of which settings rollouts were active for which instance labels at each revision. It uses none of
+/// the product's rollout code. The client that starts a rollout declares its changes and target, and only the rollout's
+/// state is read from the committed entries.
 /// </summary>
 internal sealed class ReleaseLedger
 {
@@ -19,7 +19,8 @@ internal sealed class ReleaseLedger
     public void Intend(IntendedRelease release) => _intended.Add(release.Id, release);
 
     /// <summary>
-    /// Returns the rollout that a value belongs to, or <see langword="null"/> for the value of a plain put.
+    /// Returns the rollout that a configuration value belongs to, or <see langword="null"/> if the value was written
+    /// directly.
     /// </summary>
     public IntendedRelease? ReleaseOf(string value) => _intended.GetValueOrDefault(value.Split(':')[0]);
 

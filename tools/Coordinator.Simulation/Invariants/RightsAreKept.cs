@@ -7,12 +7,12 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that every command, read and watch is allowed if and only if the policy at its log position allows it (rule
-/// 28).
+/// Checks that every command, read and watch is allowed if and only if the access policy at its log position allows it
+/// (safety rule 28).
 /// </summary>
 /// <remarks>
-/// No session, wait or grant outlives its permission, and none is ended without cause. A retry gets the result of the
-/// first attempt.
+/// A policy change must end exactly those sessions, waits and grants that the new policy forbids. A retry must get the
+/// result of the first attempt.
 /// </remarks>
 internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
 {

@@ -5,9 +5,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that after a rollback, each key under the prefix has its value from the target revision, or is deleted if it
-/// had none. Keys that are bound to a session are neither changed nor restored. A rollback is rejected only if its
-/// revision is unreadable or it changes too many keys.
+/// Checks that after a configuration rollback, each key under the prefix has its value from the target revision, or is
+/// deleted if it had none. Keys that are bound to a session are neither changed nor restored. A rollback may be
+/// rejected only if its revision is compacted or in the future, or if it changes too many keys.
 /// </summary>
 internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
 {

@@ -7,8 +7,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that snapshots at the same index are identical on every replica, and that reading and rewriting a snapshot
-/// reproduces it. A snapshot is checked after the replica's next turn, because it is serialized while the state keeps
-/// changing.
+/// reproduces it. Each snapshot is serialized only after the replica has processed more input, to verify that later
+/// state changes do not affect it.
 /// </summary>
 internal sealed class SnapshotsAgree : Invariant
 {
@@ -25,7 +25,7 @@ internal sealed class SnapshotsAgree : Invariant
             _taken.Add(process, begun.Source);
     }
 
-    /// <summary>Checks the snapshots of processes that have had no further turn.</summary>
+    /// <summary>Checks the remaining snapshots, whose replicas processed no further input after taking them.</summary>
     public override void AtEnd(World world)
     {
         foreach ((PeerProcess process, SnapshotSource taken) in _taken)

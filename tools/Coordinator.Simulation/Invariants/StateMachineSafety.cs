@@ -7,7 +7,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that no two replicas apply different entries at the same index (Raft §5.4.3) or reach different states from
-/// the same entry. The running state hash must agree at every index, including after snapshots (rule 9).
+/// the same entry. The running state hash must agree at every index, including after snapshots (safety rule 9).
 /// </summary>
 internal sealed class StateMachineSafety(CommittedLog log) : Invariant
 {

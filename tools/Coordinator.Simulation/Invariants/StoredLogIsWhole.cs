@@ -5,7 +5,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that a stored log has no gaps and no decreasing terms, and that it covers at least the range from the
-/// snapshot to the commit index (rule 8). A peer can then always resume from it.
+/// snapshot to the commit index (safety rule 8). A peer can then always resume from it.
 /// </summary>
 internal sealed class StoredLogIsWhole : Invariant
 {

@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that the library delivers each watched revision completely, once and in order, regardless of lost connections
-/// or a slow consumer. Only compaction ends a watch, and the consumer eventually receives everything (rule 22).
+/// or a slow consumer. Only compaction ends a watch, and the consumer eventually receives everything (safety rule 22).
 /// </summary>
 internal sealed class StreamsTellEachRevisionOnce(ConfigLedger ledger, Happenings happenings) : Invariant
 {
@@ -23,7 +23,8 @@ internal sealed class StreamsTellEachRevisionOnce(ConfigLedger ledger, Happening
     public override void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
     {
         Require(watch.NextRevision > 0, () => $"{Where(watch)}: received revision {item.Number} before the watch started");
-        // The first progress mark reports the current revision.
+        // An item without events is a progress notification. It can repeat the last revision, because the first such
+        // notification reports the current revision.
         bool isMark = item.Events.Count == 0;
         Require(item.Number >= watch.NextRevision - (isMark ? 1 : 0), () => $"{Where(watch)}: received revision {item.Number} again");
         ConfigEvent[] expected = [.. ledger.Changes(watch.Config, watch.NextRevision, item.Number + 1)];

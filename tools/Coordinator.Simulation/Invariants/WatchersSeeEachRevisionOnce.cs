@@ -5,9 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a page contains exactly the watched changes from the watcher's position up to the page's mark, in order.
-/// A watch from "now" starts after every revision that any client had seen, and only compacted revisions are rejected
-/// (rule 22).
+/// Checks that each batch of watch events contains exactly the watched changes from the watcher's position up to the
+/// batch's next revision, in order. A watch from the current state must start after every revision that any client had
+/// seen. A watch may be rejected only if its revision was compacted (safety rule 22).
 /// </summary>
 internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happenings happenings) : Invariant
 {

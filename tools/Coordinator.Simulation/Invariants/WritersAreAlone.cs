@@ -5,8 +5,8 @@ using Coordinator.Simulation.Clients;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a writer also excludes the other callers of its own client. Those callers share a session, which the log
-/// allows to reenter its locks, so the library must keep them apart.
+/// Checks that a write lock also excludes the other callers within the same client. Those callers share a session, and
+/// the cluster lets a session reenter its own locks, so the client library must keep them apart.
 /// </summary>
 internal sealed class WritersAreAlone : Invariant
 {

@@ -16,7 +16,8 @@ internal sealed class WritersStayExclusive(HoldingLedger ledger, Func<World> wor
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
-        // Below FeatureLevels.HoldsApart, a downgrade applies to all holds of the session.
+        // Skip this check below FeatureLevels.HoldsApart, where a downgrade applies to all of the session's
+        // acquisitions of the lock.
         if (entry.Command is not { DowngradeLock.Name: var name } command || ledger.Level < FeatureLevels.HoldsApart)
             return;
         if (ledger.View(HoldingKind.Lock, name).Holders.Find(held => held.SessionId == command.SessionId) is not { IsShared: true } shared)

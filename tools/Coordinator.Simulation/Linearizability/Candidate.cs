@@ -1,7 +1,11 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// An operation that can be linearized next, identified by its index in invocation order among the operations of its
-/// kind. Operations with a known outcome are tried first, and those with an unknown outcome only if that fails.
+/// An operation that the search can try next in the linear order. Operations with a known outcome are tried first, and
+/// those with an unknown outcome only if that fails.
 /// </summary>
+/// <param name="Index">
+/// The operation's position, in invocation order, in either the list of known-outcome operations or the list of
+/// unknown-outcome operations.
+/// </param>
 internal readonly record struct Candidate(bool OutcomeIsUnknown, int Index);

@@ -77,11 +77,12 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         bool mayEqual = MayEqual(state, expected);
         if (output is ConfigOutput.Differed)
         {
-            // Only a condition on an unknown revision can be either true or false.
+            // The condition failed. That is consistent if the key cannot match, or if the condition is on a revision
+            // that is not known exactly.
             return !mayEqual || (expected is ConfigExpectation.RevisionIs && !state.RevisionIsKnown);
         }
-        // For an unknown outcome, only success matters, because a failed condition is equivalent to the operation never
-        // running.
+        // The condition must hold here. For an operation with an unknown outcome, a failed condition does not have to
+        // be considered, because it is equivalent to the operation never running.
         if (!mayEqual)
             return false;
         // A successful revision comparison reveals the key's revision, and later revisions must be higher.
@@ -151,7 +152,8 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         ConfigOutput.Stored stored => stored.Revision,
         ConfigOutput.Deleted deleted => deleted.Revision,
         ConfigOutput.Transacted { Told: { } told } => RankOf(input, told),
-        // If a transaction changed nothing, its revision is the group's and not the key's.
+        // Rank a transaction by its revision only if it wrote the key. Otherwise, the reported revision is the group's
+        // and not the key's.
         ConfigOutput.Transacted transacted when input is ConfigInput.Transact transaction
             && (transacted.IsThen ? transaction.Then : transaction.Else) is ConfigAction.Put => transacted.Revision,
         _ => null,

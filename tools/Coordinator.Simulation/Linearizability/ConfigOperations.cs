@@ -18,10 +18,10 @@ internal abstract record ConfigInput(string Key)
 
     public sealed record Delete(string Key) : ConfigInput(Key);
 
-    /// <summary>A put that is executed only if the key matches the expectation.</summary>
+    /// <summary>A write that is executed only if the key matches the expected value, version or revision.</summary>
     public sealed record CompareAndSet(string Key, ConfigExpectation Expected, string Value) : ConfigInput(Key);
 
-    /// <summary>A delete that is executed only if the key matches the expectation.</summary>
+    /// <summary>A deletion that is executed only if the key matches the expected value, version or revision.</summary>
     public sealed record CompareAndDelete(string Key, ConfigExpectation Expected) : ConfigInput(Key);
 
     /// <summary>
@@ -80,7 +80,9 @@ internal abstract record ConfigOutput
     /// <param name="Revision">The revision of the deletion, or <see langword="null"/> if it was not reported.</param>
     public sealed record Deleted(long? Revision) : ConfigOutput;
 
-    /// <summary>A conditional put or delete changed nothing, because the key did not match the expectation.</summary>
+    /// <summary>
+    /// The result of a conditional write or deletion that changed nothing, because the key did not match the condition.
+    /// </summary>
     public sealed record Differed : ConfigOutput;
 
     /// <summary>The result of a transaction.</summary>

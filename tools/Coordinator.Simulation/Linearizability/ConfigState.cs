@@ -9,11 +9,14 @@ internal readonly record struct ConfigState(string? Value, long Version, long Re
 {
     public bool MayHaveRevision(long revision) => RevisionIsKnown ? revision == Revision : revision >= Revision;
 
-    /// <summary>Returns the state after a put. The revision is <see langword="null"/> if it is unknown.</summary>
+    /// <summary>
+    /// Returns the state after the key is written. Pass <see langword="null"/> for <paramref name="revision"/> if the
+    /// revision of the write is unknown.
+    /// </summary>
     public ConfigState Put(string value, long? revision) =>
         new(value, Version + 1, revision ?? Revision + 1, revision is not null);
 
-    /// <summary>Returns the absent state after a delete. A key that is created again starts at version 1.</summary>
+    /// <summary>Returns the state after the key is deleted. A key that is created again starts at version 1.</summary>
     public ConfigState Delete(long? revision) => new(null, 0, revision ?? Revision + 1, revision is not null);
 
     public override string ToString() => Value is null

@@ -1,8 +1,9 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// One event of a history. The order of the events defines time, and <paramref name="AtUs"/> is only for display, in
-/// microseconds. An operation is invoked once and then ends at most once.
+/// One event in a history of client operations. An operation is invoked once and then ends at most once. Only the order
+/// of the events matters to the checker. <paramref name="AtUs"/> is a time in microseconds that is used only for
+/// display.
 /// </summary>
 internal abstract record HistoryEvent<TInput, TOutput>(int Operation, long AtUs)
     where TInput : class

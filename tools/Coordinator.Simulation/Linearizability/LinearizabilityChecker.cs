@@ -11,8 +11,9 @@ namespace Coordinator.Simulation.Linearizability;
 internal static class LinearizabilityChecker
 {
     /// <summary>
-    /// The default step budget. It is about fifty times what the hardest public history needs, and uses at most a few
-    /// hundred megabytes. Each step stores one pair of linearized operations and state.
+    /// The default limit on search steps per key. It is about fifty times what the hardest of the published test
+    /// histories needs. Each step stores one set of ordered operations and one state, so the search uses at most a few
+    /// hundred megabytes.
     /// </summary>
     public const long StepsMaxDefault = 2_000_000;
 

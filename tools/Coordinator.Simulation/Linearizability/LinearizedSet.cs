@@ -2,11 +2,11 @@ using System.Numerics;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>The set of a partition's operations that have been linearized.</summary>
+/// <summary>A bit set of the operations on one key that the search has already placed in the linear order.</summary>
 /// <remarks>
-/// For operations with known outcomes, all words below <c>firstOpen</c> are full and all words from <c>end</c> on are
-/// empty. A fingerprint stores only the words in between, so its size depends on the number of clients and not on the
-/// history's length.
+/// In the bits for operations with known outcomes, all words below <c>firstOpen</c> are full and all words from
+/// <c>end</c> on are empty. A <see cref="Fingerprint"/> stores only the words in between, so its size depends on the
+/// number of clients and not on the history's length.
 /// </remarks>
 internal sealed class LinearizedSet
 {
@@ -55,7 +55,8 @@ internal sealed class LinearizedSet
     {
         int window = Math.Max(end - firstOpen, 0);
         ulong[] words = new ulong[1 + window + unknown.Length];
-        // The first word distinguishes windows that differ only in their start. The array's length implies their width.
+        // Store the position of the first copied word, so that the same bits at different positions give different
+        // fingerprints. The array's length implies how many words were copied.
         words[0] = (ulong)firstOpen;
         known.AsSpan(firstOpen, window).CopyTo(words.AsSpan(1));
         unknown.CopyTo(words.AsSpan(1 + window));
@@ -65,8 +66,8 @@ internal sealed class LinearizedSet
     private static ulong Bit(int index) => 1UL << (index % 64);
 
     /// <summary>
-    /// The contents of a set as a value. Two fingerprints from one partition are equal if and only if their sets are
-    /// equal.
+    /// An immutable copy of a <see cref="LinearizedSet"/> for use as a hash key. Two fingerprints from the same search
+    /// are equal if and only if their sets are equal.
     /// </summary>
     internal readonly struct Fingerprint(ulong[] words) : IEquatable<Fingerprint>
     {

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (rule 17),
-/// and always with a higher token than before (rule 18).
+/// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (safety rule 17),
+/// and always with a higher token than before (safety rule 18).
 /// </summary>
 internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 {
@@ -65,7 +65,8 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
                 return mayHold && held.MayBeHeldWith(told);
             case LockOutput.NotHeld:
                 next = state;
-                // If the actual token is unknown, it can differ from the token in the release.
+                // A "not held" result is also consistent if the holder's actual token is unknown, because that token
+                // can differ from the one in the release request.
                 return !mayHold || (release.Token != 0 && !state.TokenIsKnown);
             default:
                 throw NoAnswer(release, output);
@@ -105,7 +106,8 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 
     private static bool EndSession(LockState state, LockInput.EndSession end, LockOutput? output, out LockState next)
     {
-        // A session end with an unknown outcome is useful only if it frees the lock.
+        // If it is unknown whether the session ended, apply the end only when it frees the lock. In other cases, it
+        // cannot help to explain the history.
         next = output is not null || state.IsHeldBy(end.Session) ? state.End(end.Session) : state;
         return output is null or LockOutput.Ended ? true : throw NoAnswer(end, output);
     }
@@ -114,8 +116,8 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
         new($"{output} is not a valid result for {input}.", nameof(output));
 
     /// <summary>
-    /// Ranks an operation by twice its token, plus one for a release, so that a release follows all other operations on
-    /// its grant.
+    /// Returns the position that an operation's fencing token implies in the linear order. The rank is twice the token,
+    /// plus one for a release, so that a release follows all other operations on its grant.
     /// </summary>
     public override Int128? RankOf(LockInput input, LockOutput? output) => (input, output) switch
     {

@@ -11,33 +11,38 @@ namespace Coordinator.Simulation.Linearizability;
 [JsonDerivedType(typeof(EndSession), "end-session")]
 internal abstract record LockInput
 {
-    /// <summary>An acquire, with or without a wait.</summary>
+    /// <summary>An acquire request, with or without a wait.</summary>
     /// <remarks>
-    /// An acquire that was canceled without a token had no effect. An acquire without a response has an unknown
-    /// outcome, and so does the withdrawal that its cancellation may have caused. Record both.
+    /// A request that was canceled before it was granted had no effect. If a request got no response, record both the
+    /// request and its cancellation (<see cref="Withdraw"/>) with an unknown outcome.
     /// </remarks>
-    /// <param name="Request">The ID by which a withdrawal identifies this acquire, or 0 if none will.</param>
+    /// <param name="Request">
+    /// The ID by which a cancellation identifies this request, or 0 if it is never canceled.
+    /// </param>
     public sealed record Acquire(string Name, long Session, long Request = 0) : LockInput;
 
     /// <summary>
-    /// A release. A <paramref name="Token"/> of 0 releases whatever grant the session has on the name.
+    /// A release request. A <paramref name="Token"/> of 0 releases the session's grant of the lock regardless of its
+    /// fencing token.
     /// </summary>
     public sealed record Release(string Name, long Session, long Token) : LockInput;
 
     /// <summary>
-    /// A cancellation that releases the grant of one specific acquire. All cancellations of that acquire are one
-    /// operation.
+    /// A cancellation of one acquire request that also releases the lock if it was granted. All cancellations of the
+    /// same request count as one operation.
     /// </summary>
     public sealed record Withdraw(string Name, long Session, long Request) : LockInput;
 
     public sealed record Look(string Name) : LockInput;
 
-    /// <summary>Permanently ends all grants of a session.</summary>
+    /// <summary>The end of a session, which permanently releases all of its locks.</summary>
     /// <remarks>
-    /// A possible expiration is recorded with an unknown outcome and is invoked at the earliest possible time, which is
+    /// A possible expiration is recorded with an unknown outcome. It is invoked at the earliest possible time, which is
     /// one TTL after the last acknowledged keep-alive was sent.
     /// </remarks>
-    /// <param name="Name">The lock that observes the end, or <see langword="null"/> for all locks.</param>
+    /// <param name="Name">
+    /// The lock in whose history the end is recorded, or <see langword="null"/> for all locks.
+    /// </param>
     public sealed record EndSession(long Session, string? Name = null) : LockInput;
 }
 
@@ -55,7 +60,10 @@ internal abstract record LockOutput
 {
     public sealed record Granted(long Token) : LockOutput;
 
-    /// <summary>The lock was held when a try-acquire ran or when a bounded wait ended.</summary>
+    /// <summary>
+    /// The request failed because the lock was held, either immediately for a request without a wait or when its wait
+    /// timed out.
+    /// </summary>
     public sealed record NotAcquired : LockOutput;
 
     /// <summary>

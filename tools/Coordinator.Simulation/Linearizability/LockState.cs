@@ -1,7 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// The state of a lock: its holder and the holder's request, the highest granted token, and the ended sessions.
+/// The modeled state of a lock: its holder, the holder's request ID, the highest granted fencing token, and the
+/// sessions that have ended.
 /// </summary>
 /// <remarks>
 /// After a grant with an unknown outcome, the token is a lower bound until a response reveals the actual value. The
@@ -13,7 +14,9 @@ internal readonly record struct LockState(long? Holder, long Request, long Token
 
     public bool IsHeldBy(long session) => Holder == session;
 
-    /// <summary>Returns whether the lock can be held with a token.</summary>
+    /// <summary>
+    /// Returns whether the lock is held and its holder's fencing token could be <paramref name="token"/>.
+    /// </summary>
     /// <param name="token">The token, or 0 for any token.</param>
     public bool MayBeHeldWith(long token) =>
         Holder is not null && (token == 0 || (TokenIsKnown ? token == Token : token >= Token));
@@ -26,8 +29,8 @@ internal readonly record struct LockState(long? Holder, long Request, long Token
     /// <param name="token">The token, or 0 if it was not reported.</param>
     public LockState WithToken(long token) => token == 0 ? this : this with { Token = token, TokenIsKnown = true };
 
-    // Only the token's lower bound matters for a free lock, so normalize the state to make equivalent states compare as
-    // equal.
+    // Returns the state after a release. For a free lock, it does not matter whether the last token is exact, so
+    // TokenIsKnown is always set. Equivalent states then compare as equal.
     public LockState Release() => this with { Holder = null, Request = 0, TokenIsKnown = true };
 
     public LockState End(long session) =>

@@ -31,9 +31,9 @@ internal abstract class Model<TInput, TOutput, TState>
     public abstract bool TryStep(TState state, TInput input, TOutput? output, out TState next);
 
     /// <summary>
-    /// Returns the rank that a result implies, such as its revision or token, or <see langword="null"/> if it implies
-    /// none. A ranked operation can take effect only after all operations of lower rank. Ranks shorten the search and
-    /// never change the verdict.
+    /// Returns a number that orders an operation by its result, such as its revision or fencing token, or
+    /// <see langword="null"/> if the result implies no order. A ranked operation can take effect only after all
+    /// operations of lower rank. Ranks shorten the search and never change its result.
     /// </summary>
     public virtual Int128? RankOf(TInput input, TOutput? output) => null;
 
@@ -41,15 +41,15 @@ internal abstract class Model<TInput, TOutput, TState>
     public virtual Int128 RankOf(TState state) => Int128.MinValue;
 
     /// <summary>
-    /// Returns whether everything that can follow <paramref name="state"/> can also follow <paramref name="other"/>. In
-    /// that case, the operations with unknown outcomes that led from <paramref name="other"/> to
-    /// <paramref name="state"/> were unnecessary.
+    /// Returns whether every sequence of operations that is legal after <paramref name="state"/> is also legal after
+    /// <paramref name="other"/>. If so, the search can skip the operations with unknown outcomes that led from
+    /// <paramref name="other"/> to <paramref name="state"/>.
     /// </summary>
     public virtual bool IsAsFree(TState other, TState state) => EqualityComparer<TState>.Default.Equals(other, state);
 
     /// <summary>
-    /// Fills in the outcomes of one key's operations that other results imply. The result is linearizable if and only
-    /// if the input is, but is easier to order.
+    /// Fills in unknown outcomes of one key's operations where the results of other operations reveal them. The
+    /// returned history is linearizable if and only if the input is, but is faster to check.
     /// </summary>
     public virtual IReadOnlyList<Operation<TInput, TOutput>> Resolve(IReadOnlyList<Operation<TInput, TOutput>> operations) =>
         operations;

@@ -1,10 +1,11 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>The result for one key.</summary>
+/// <summary>The result of the linearizability check for one key.</summary>
 /// <remarks>
-/// If the key is linearizable, <see cref="Order"/> is a legal order of its operations, including the needed operations
-/// with unknown outcomes. Otherwise, it is the order of the longest linearizable prefix. <see cref="Stuck"/> then lists
-/// the other operations that are running at the end of that prefix, starting with the one that had to return next.
+/// If the key is linearizable, <see cref="Order"/> is a legal order of its operations, including any operations with
+/// unknown outcomes that the order needs. Otherwise, it is the order of the longest linearizable prefix.
+/// <see cref="Stuck"/> then lists the other operations that are running at the end of that prefix, starting with the
+/// one that had to return next.
 /// </remarks>
 internal sealed record PartitionResult(
     string Key, Verdict Verdict, int Operations, long Steps,

@@ -2,7 +2,7 @@ namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
 /// Searches for a legal order of one key's operations. It uses Wing and Gong's depth-first search with Lowe's
-/// memoization of the visited pairs of linearized operations and state.
+/// memoization, which skips any combination of placed operations and state that was already visited.
 /// </summary>
 /// <remarks>
 /// <c>placed</c>, <c>timeline</c>, <c>ranks</c> and <c>top</c> always describe the same operations. An instance runs
@@ -48,7 +48,8 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
     public PartitionResult Run(string key)
     {
         Candidate? after = null;
-        // Any remaining operations with an unknown outcome never took effect.
+        // The search succeeds when all operations with a known outcome are placed. Any remaining operations with an
+        // unknown outcome are assumed never to have taken effect.
         while (!timeline.IsEmpty)
         {
             switch (PlaceNext(after))
@@ -83,7 +84,8 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
                 continue;
             if (candidate.OutcomeIsUnknown && IsNeedless(state))
                 continue;
-            // Skip a state that is past the rank of a remaining operation, which could then never be placed.
+            // Skip this candidate if the resulting state has a higher revision or token than an operation that is not
+            // placed yet. That operation could then never be placed.
             if (model.RankOf(state) > ranks.Lowest)
                 continue;
             placed.Add(candidate);
@@ -103,8 +105,8 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
     }
 
     /// <summary>
-    /// Returns whether this operation and the unknown-outcome operations directly before it enable nothing that was not
-    /// already possible.
+    /// Returns whether placing an operation with an unknown outcome is pointless. That is the case if the resulting
+    /// state allows nothing new, compared with any state since the last operation with a known outcome.
     /// </summary>
     private bool IsNeedless(TState state)
     {
@@ -150,8 +152,8 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         {
             if (unknown[i].Invocation > known[urgent].Return)
                 break;
-            // Among equal operations with unknown outcomes, try only the earliest, which fits wherever a later one
-            // does.
+            // If several operations with unknown outcomes have equal inputs, try only the earliest one that is not
+            // placed yet. It fits wherever a later one does.
             if (!placed.ContainsUnknown(i) && (twinBefore[i] < 0 || placed.ContainsUnknown(twinBefore[i])))
                 return new Candidate(true, i);
         }

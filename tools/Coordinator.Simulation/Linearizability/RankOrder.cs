@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Tracks the search's progress through the order that the results' ranks imply. <c>next</c> is always the first
-/// position in rank order whose operation has not been added.
+/// Orders operations by rank (the revision or token in their results), and tracks the lowest rank that the search has
+/// not placed yet. <c>next</c> is always the first position in rank order whose operation has not been added.
 /// </summary>
 internal sealed class RankOrder
 {

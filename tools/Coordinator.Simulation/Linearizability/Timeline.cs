@@ -1,12 +1,12 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// The ordered invocations and returns of the known-outcome operations that are not yet placed, stored as a doubly
-/// linked list in arrays.
+/// The invocation and return events of the operations that have a known outcome and are not yet placed in the linear
+/// order. The events are kept in time order in a doubly linked list that is stored in arrays.
 /// </summary>
 /// <remarks>
-/// Operation i's invocation is entry 2i, and its return is entry 2i + 1. Lifts must be undone in reverse order, so that
-/// a lifted entry's stored neighbors are valid again.
+/// Operation i's invocation is entry 2i, and its return is entry 2i + 1. Calls to <see cref="Lift"/> must be undone in
+/// reverse order, so that a removed entry's stored neighbors are valid again.
 /// </remarks>
 internal sealed class Timeline
 {

@@ -1,9 +1,9 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Infers the outcomes of acquires from later reads. If a session is seen holding a lock with a token that no response
-/// reported, one of its acquires with an unknown outcome was granted. If there is only one such acquire, that token is
-/// its result.
+/// Infers the outcomes of acquire requests from later reads. If a read shows a session holding a lock with a token that
+/// no response reported, one of the session's requests with an unknown outcome was granted. If the session has only one
+/// such request, that token is its result.
 /// </summary>
 internal static class UnheardAcquires
 {

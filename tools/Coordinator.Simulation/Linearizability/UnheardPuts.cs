@@ -1,9 +1,10 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>Infers the outcomes of puts from later reads.</summary>
+/// <summary>Infers the outcomes of configuration writes from later reads.</summary>
 /// <remarks>
-/// A read of a value that was put only once reveals that put's version and revision, and that it had happened by then.
-/// Values that no result or condition mentions are interchangeable, so all such puts are treated as equal.
+/// If a value was written only once, a read of that value reveals the write's version and revision, and shows that the
+/// write had happened by then. Values that no result or condition mentions are interchangeable, so all writes of such
+/// values are treated as equal.
 /// </remarks>
 internal static class UnheardPuts
 {

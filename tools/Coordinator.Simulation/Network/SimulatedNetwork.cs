@@ -3,8 +3,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Network;
 
 /// <summary>
-/// Delivers messages between places, which are numbered from 0 with peers before clients. It can lose, duplicate, delay
-/// and reorder messages, and can cut or clog a link in one direction. It never invents or modifies a message.
+/// Delivers messages between network nodes (places), which are numbered from 0 with peers before clients. It can lose,
+/// duplicate, delay and reorder messages. It can also cut a link in one direction, which drops its messages, or clog
+/// it, which holds them back. It never invents or modifies a message.
 /// </summary>
 internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, Happenings happenings)
 {
@@ -83,7 +84,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         if (random.Chance(Faults.StragglerChance))
             delayUs += random.Skewed(0, Faults.StragglerMaxUs);
         bool breaks = isLost && random.Chance(0.2);
-        // The break is ordered with the data, so anything sent after it is not delivered.
+        // Deliver a connection failure in order with the data, so that nothing that was sent after it arrives.
         lastArrivalUs = Math.Max(Math.Max(lastArrivalUs + 1, events.NowUs + delayUs), _cloggedUntilUs[link]);
         events.At(lastArrivalUs, () =>
         {

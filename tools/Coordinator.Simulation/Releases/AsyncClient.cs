@@ -29,7 +29,7 @@ internal sealed class AsyncClient
         (_world, _number, _random) = (world, number, random);
         Process = new AsyncProcess(world);
         string[] endpoints = [.. Enumerable.Range(1, world.Scenario.PeersMax).Select(id => SiloAddress.Of(new PeerId(id)))];
-        // Keep the existing peers at the front of the list.
+        // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
         random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
         _machine = new ClientMachine(
             new MachineOptions
@@ -154,7 +154,8 @@ internal sealed class AsyncClient
     }
 
     /// <summary>
-    /// Queues the machine's output for one caller in order. It receives a stream's items and a completion.
+    /// Queues the results of one operation of the client state machine, in order. For a watch, these are its events
+    /// followed by its completion.
     /// </summary>
     private sealed class Inbox
     {

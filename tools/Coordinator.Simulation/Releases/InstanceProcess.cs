@@ -6,9 +6,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// An application process that follows its settings. Like the configuration provider, it has independent watches for
-/// settings and for rollouts. The product's <see cref="KnownReleases"/> and <see cref="TakenReleases"/> determine the
-/// effective settings.
+/// A simulated application process that keeps its settings up to date. Like the real configuration provider, it has
+/// independent watches for settings and for rollouts. The product's <see cref="KnownReleases"/> and
+/// <see cref="TakenReleases"/> determine the effective settings.
 /// </summary>
 internal sealed class InstanceProcess
 {
@@ -44,10 +44,13 @@ internal sealed class InstanceProcess
     /// <summary>The IDs of the rollouts that the instance has rejected.</summary>
     public HashSet<string> Refused { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Whether the instance now processes its watches without long delays.</summary>
+    /// <summary>
+    /// Whether the instance processes its watch events without the occasional long delays. This is set at the end of a
+    /// run, so that the instance catches up.
+    /// </summary>
     public bool IsQuick { get; set; }
 
-    /// <summary>The revision of the instance's keys.</summary>
+    /// <summary>The configuration revision as of which the instance has read its settings keys.</summary>
     private long Revision { get; set; }
 
     public bool HasChecked(string draft) => _checked.Contains(draft);
@@ -164,7 +167,10 @@ internal sealed class InstanceProcess
         }
     }
 
-    /// <summary>Applies a change and recomputes the settings. Updates are serialized, as in the provider.</summary>
+    /// <summary>
+    /// Applies a change and recomputes the effective settings. Only one update runs at a time, as in the real
+    /// configuration provider.
+    /// </summary>
     private async Task RenewAsync(Action change)
     {
         while (_isRenewing)

@@ -12,11 +12,14 @@ namespace Coordinator.Simulation.Releases;
 /// </summary>
 internal static class ReleaseWorkload
 {
-    /// <summary>The first rollout seed, which is above all date-based seeds.</summary>
+    /// <summary>
+    /// The first seed that simulates settings rollouts. It is higher than any seed that is derived from a date.
+    /// </summary>
     public const ulong FirstSeed = 1_000_000_000;
 
     /// <summary>
-    /// The prefixes that are rolled out. One contains the other, so two rollouts can share a setting.
+    /// The settings prefixes that are rolled out. The second prefix is nested in the first, so two rollouts can change
+    /// the same setting.
     /// </summary>
     public static readonly string[] Prefixes = [KeyFamilies.Settings, KeyFamilies.Settings + "db/"];
 
@@ -32,8 +35,9 @@ internal static class ReleaseWorkload
     private const int Instances = 4;
 
     /// <summary>
-    /// Adapts a scenario for rollouts. It keeps the cluster and faults, replaces the clients, and removes the
-    /// restrictions that would block them.
+    /// Adapts a scenario to test settings rollouts. It keeps the cluster and the faults, and sets up the rollout
+    /// clients. It also disables access policies, jobs and the lowered session limit, which would interfere with those
+    /// clients.
     /// </summary>
     public static Scenario Of(Scenario drawn) => drawn with
     {

@@ -8,8 +8,9 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// A client that changes settings through plain puts and through the product's <see cref="ReleaseFlow"/>. Any releaser
-/// can publish or drop any rollout, and a releaser can crash at any point. Every value that it generates is unique.
+/// A simulated client that changes settings, both by writing them directly and by rolling them out with the product's
+/// <see cref="ReleaseFlow"/>. Any such client can publish or drop any rollout, and can crash at any point. Every value
+/// that it generates is unique.
 /// </summary>
 internal sealed class Releaser(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {

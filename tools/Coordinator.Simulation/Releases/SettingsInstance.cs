@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// A slot for one application instance. Its process dies occasionally and is either restarted with its cached settings
-/// or replaced by a new instance.
+/// Runs one simulated application instance that reads settings. Its process dies occasionally, and is then either
+/// restarted with its cached settings or replaced by a new instance.
 /// </summary>
 internal sealed class SettingsInstance(World world, int number, NodeClock clock, Prng random) : SimulatedClient(number, clock)
 {

@@ -5,7 +5,8 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Verifies that each planted bug is detected, within a number of seeds, by an invariant that its page names.
+/// Verifies that each deliberately planted bug is detected within a limited number of seeds, by one of the invariants
+/// that the bug's Markdown description names.
 /// </summary>
 internal static class BugHunt
 {
@@ -28,12 +29,12 @@ internal static class BugHunt
     }
 
     /// <summary>
-    /// Searches for a seed that exposes a bug, and must run in the context that contains the bug. It tries the known
-    /// seed first and then the other seeds of the same range.
+    /// Searches for a seed that exposes a planted bug. It tries the known seed first, and then the other seeds of the
+    /// same range. This method must run in the assembly load context that contains the bug.
     /// </summary>
     /// <returns>
-    /// The first seed that exposes the bug and the detecting invariant. If there is none, a <see langword="null"/> seed
-    /// and the other invariants that were violated.
+    /// The first seed that exposes the bug, and the invariant that detected it. If no seed does, a
+    /// <see langword="null"/> seed and the names of any other invariants that were violated.
     /// </returns>
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {

@@ -9,6 +9,7 @@ namespace Coordinator.Simulation.Running;
 /// </remarks>
 internal static class HistoryCheck
 {
+    /// <summary>Checks the history in a file, prints the result and returns the exit code.</summary>
     /// <param name="model">The model that the file must declare, or <see langword="null"/> to accept any model.</param>
     public static int Run(string path, string? model, TextWriter output, TextWriter errors)
     {

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Tests quiescence on a healed, idle cluster. In each round the group quiesces, is woken in one of several ways, and
-/// must serve requests again.
+/// Tests that an idle group stops its timers (quiesces) and resumes correctly, after all faults have been healed. In
+/// each round, the group quiesces, is woken in one of several ways, and must serve requests again.
 /// </summary>
 /// <remarks>
 /// This is a separate phase because nothing requires the group to quiesce while the clients are active.
@@ -35,8 +35,8 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     private long ElectionTimeoutUs => world.Scenario.Options.ElectionTimeoutUs;
 
     /// <summary>
-    /// Gets a value indicating whether the group can quiesce. A member whose storage is lost never responds, so the
-    /// other members wait for it indefinitely.
+    /// Gets a value indicating whether the group can quiesce. It cannot if a member has lost its storage, because that
+    /// member never agrees to quiesce.
     /// </summary>
     private bool MayRest => world.Members().All(peer => !peer.IsLost);
 

@@ -8,13 +8,13 @@ namespace Coordinator.Simulation.Running;
 /// <summary>Tests leader changes on a healed, idle cluster.</summary>
 /// <remarks>
 /// Almost nothing is written in these rounds, so log time advances only through the clock readings that the peers
-/// exchange (rule 10). Anything that is not renewed must still expire, and nothing may expire early.
+/// exchange (safety rule 10). Anything that is not renewed must still expire, and nothing may expire early.
 /// </remarks>
 internal sealed class QuietRounds(World world, Prng random)
 {
     private const int MovesPerTtl = 5;
 
-    /// <summary>The number of entries that a follower misses so that it needs a snapshot.</summary>
+    /// <summary>The number of entries that a follower must miss so that it needs a snapshot to catch up.</summary>
     private const int EntriesMissed = 100;
 
     /// <summary>The number of entries that a rolled-back database loses.</summary>
@@ -26,7 +26,10 @@ internal sealed class QuietRounds(World world, Prng random)
 
     private long ElectionTimeoutUs => world.Scenario.Options.ElectionTimeoutUs;
 
-    /// <summary>Gets a TTL that is long enough to reveal the log time that is lost with each leader change.</summary>
+    /// <summary>
+    /// Gets the TTL of the test sessions. It is long enough that the sessions would visibly fail to expire if each
+    /// leader change lost log time.
+    /// </summary>
     private long TtlUs => 20 * ElectionTimeoutUs;
 
     public void Run()
@@ -48,7 +51,8 @@ internal sealed class QuietRounds(World world, Prng random)
     }
 
     /// <summary>
-    /// Abandons a session and verifies that it expires, although leadership changes several times within one TTL.
+    /// Creates a session that is never kept alive, and verifies that it expires even though the leader changes several
+    /// times within one TTL.
     /// </summary>
     private void Abandon(bool crashes)
     {
@@ -68,10 +72,11 @@ internal sealed class QuietRounds(World world, Prng random)
         }
     }
 
-    /// <summary>
-    /// Partitions one voter that has the latest reading of the leader's clock, and restarts all other members, which
-    /// resume from the last timestamp in the log. The partitioned voter then becomes the leader.
-    /// </summary>
+    /// <summary>Tests that a leader does not continue from a clock reading that a later leader has missed.</summary>
+    /// <remarks>
+    /// The method partitions a voter that has the latest reading of the leader's clock. It then restarts all other
+    /// members, which resume from the last timestamp in the log. Finally, it makes the partitioned voter the leader.
+    /// </remarks>
     private void MissReading()
     {
         Serve(TtlUs);

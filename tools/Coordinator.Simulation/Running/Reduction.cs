@@ -5,9 +5,12 @@ using Coordinator.Simulation.Network;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>Selects the parts of a seed's run that are kept when the run is shrunk.</summary>
+/// <summary>
+/// Selects which faults and clients of a seed's run are kept when a failing run is reduced to a smaller one.
+/// </summary>
 /// <remarks>
-/// Invariant: the remaining parts make the same choices as in the full run, as long as they encounter the same state.
+/// The remaining faults and clients make the same random choices as in the full run, as long as they encounter the same
+/// state.
 /// </remarks>
 internal sealed record Reduction
 {

@@ -10,7 +10,8 @@ namespace Coordinator.Simulation.Running;
 internal static class SeedRunner
 {
     /// <summary>
-    /// The minimum number of seeds at which a fault kind or branch that never occurred counts as a failure.
+    /// The number of seeds from which full coverage is required. In a run of at least this many seeds, a fault kind or
+    /// coverage event that never occurred counts as a failure.
     /// </summary>
     public const long SeedsForAllHappenings = 300;
 

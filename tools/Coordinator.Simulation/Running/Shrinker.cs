@@ -99,8 +99,8 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
     private void DropFaults() => DeltaDebugging.Minimize(_best.Faults!, some => Try(_best with { Faults = some }));
 
     /// <summary>
-    /// Removes as many clients as possible. At least one client remains, because otherwise there are no requests to
-    /// serve.
+    /// Removes as many clients as possible while the run still fails. At least one client remains, because otherwise
+    /// there are no requests to serve.
     /// </summary>
     private void DropClients(Scenario scenario) => DeltaDebugging.Minimize(
         _best.Clients ?? [.. Enumerable.Range(0, scenario.Clients)],

@@ -21,6 +21,7 @@ internal static class SimulationRun
     private const long TicksToTell = 600;
     private const long TicksToRest = 4_000;
 
+    /// <summary>Runs the simulation for one seed.</summary>
     /// <exception cref="InvariantViolation">The run detected a bug.</exception>
     public static RunResult Run(
         ulong seed, PlantedBug bug, TextWriter? traceOutput = null, bool hashesTrace = false, Reduction? reduction = null)
@@ -68,7 +69,8 @@ internal static class SimulationRun
         }
         catch (Exception) when (bug.IsJudgedByHistoriesAlone)
         {
-            // Regardless of the internal failure, check the histories that the clients have observed so far.
+            // The run failed for an internal reason, but this bug must be detected from the client histories alone.
+            // Check the histories that the clients have observed so far.
             world.Invariants.AtEnd(world);
             throw;
         }
@@ -87,7 +89,8 @@ internal static class SimulationRun
         RequireRest(world);
         if (world.Scenario.Options.QuiesceElections > 0)
         {
-            // Keep this stream name. A seed produces the same choices only while its streams keep their names.
+            // Do not rename the "RestingRounds" random stream. The name seeds the stream, so renaming it would change
+            // the behavior of existing seeds.
             new QuiescenceRounds(world, world.Scenario.StreamOf("RestingRounds")).Run();
             RequireRest(world);
         }

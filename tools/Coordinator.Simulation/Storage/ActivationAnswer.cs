@@ -3,7 +3,7 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Simulation.Storage;
 
 /// <summary>
-/// The result of an activation or reactivation (rules 2 and 4). The set of cases is closed and matches the real
+/// The result of an activation or reactivation (safety rules 2 and 4). The set of cases is closed and matches the real
 /// storage.
 /// </summary>
 internal abstract record ActivationAnswer

@@ -4,8 +4,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Simulation.Storage;
 
 /// <summary>
-/// Models the conditions that the single write statement checks on its locked row, and the changes that it applies
-/// (rules 3 and 8). The conditions are the same as in the SQL.
+/// Models the SQL statement that writes a peer's data: the conditions that it checks on the peer's locked row, and the
+/// changes that it then applies (safety rules 3 and 8).
 /// </summary>
 internal static class RowFence
 {

@@ -5,15 +5,13 @@ namespace Coordinator.Simulation.Storage;
 
 internal sealed partial class SimulatedDatabase
 {
-    /// <summary>Takes over the peer from its current activation, if any (rule 2).</summary>
+    /// <summary>Takes over the peer from its current activation, if any (safety rule 2).</summary>
     public void Activate(PeerKey key, Action<ActivationAnswer> answer) => Send(
         answer, new ActivationAnswer.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
 
-    /// <summary>Reactivates the peer after a write that is not known to have committed (rule 4).</summary>
-    /// <param name="mark">
-    /// The mark that identifies this attempt. <paramref name="earlier"/> contains the marks of earlier attempts that
-    /// received no response.
-    /// </param>
+    /// <summary>Reactivates the peer after a write that is not known to have committed (safety rule 4).</summary>
+    /// <param name="mark">A unique value that identifies this attempt.</param>
+    /// <param name="earlier">The values that identify the earlier attempts that received no response.</param>
     public void Reactivate(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
         Action<ActivationAnswer> answer) => Send(
@@ -28,12 +26,12 @@ internal sealed partial class SimulatedDatabase
                     WhenUnlocked(key, Execute, reply);
             });
 
-    /// <summary>Reads the last committed epoch of the row (rule 6).</summary>
+    /// <summary>Reads the last committed epoch of the row (safety rule 6).</summary>
     public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> answer) => Send(
         answer, (false, null), reply => reply((true, Find(key)?.Epoch)),
         Happening.EpochReadFailed);
 
-    /// <summary>Writes snapshot chunks without fencing (rule 8). The peer's row is not checked.</summary>
+    /// <summary>Writes snapshot chunks without checking the epoch in the peer's row (safety rule 8).</summary>
     /// <param name="chunks">The chunks, which are produced lazily as they are written.</param>
     /// <param name="answer">
     /// Receives the total size in bytes, or <see langword="null"/> if the chunks might not have been written.
@@ -50,7 +48,7 @@ internal sealed partial class SimulatedDatabase
         },
         Happening.ChunkWriteFailed);
 
-    /// <summary>Deletes the chunks that no fenced write can reference anymore.</summary>
+    /// <summary>Deletes the chunks of the snapshots that can no longer become the peer's current snapshot.</summary>
     public void DeleteChunksExcept(PeerKey key, SnapshotPointer keep)
     {
         if (!IsUp || Find(key) is not { } row)
@@ -171,7 +169,7 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>
-    /// Loads the peer in one consistent read. This happens only after the activation has committed (rule 2).
+    /// Loads the peer in one consistent read. This happens only after the activation has committed (safety rule 2).
     /// </summary>
     private void Load(PeerKey key, long epoch, Action<ActivationAnswer> reply)
     {

@@ -74,7 +74,7 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>
-    /// Starts the write statement, which locks and checks the row, or skips the row if it is already locked (rule 3).
+    /// Starts the write statement, which locks and checks the row, or skips the row if it is already locked (safety rule 3).
     /// </summary>
     private void Begin(PeerWrite write, long generation, Action<WriteOutcome> ended)
     {

@@ -49,7 +49,7 @@ internal sealed partial class SimulatedDatabase(
     /// <summary>Gets or sets the callback that is invoked as each activation commits.</summary>
     public Action<PeerKey, long>? Activating { get; set; }
 
-    /// <summary>Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (rule 1).</summary>
+    /// <summary>Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (safety rule 1).</summary>
     public void Bootstrap(SimulatedRow row)
     {
         _rows.Add(row.Key.Peer.Value, row);

@@ -7,8 +7,8 @@ namespace Coordinator.Simulation.Storage;
 internal sealed class SimulatedRow : MemoryRow
 {
     /// <summary>
-    /// Gets or sets the mark of the attempt that last activated the row. It distinguishes a lost response to the peer's
-    /// own attempt from a takeover.
+    /// Gets or sets the unique value of the attempt that last activated the row. A peer that received no response uses
+    /// it to distinguish its own successful attempt from a takeover by another activation.
     /// </summary>
     public long ActivationMark { get; set; }
 

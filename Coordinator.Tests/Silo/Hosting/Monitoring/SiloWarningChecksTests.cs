@@ -36,7 +36,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     [InlineData(4, 1_000, true)]
     [InlineData(3, 20, false)]
     [InlineData(1, 20, true)]
-    public void A_disk_is_nearly_full_below_5_GiB_or_a_tenth_of_a_small_disk(long freeGibibytes, long sizeGibibytes, bool isFull) =>
+    public void A_disk_is_nearly_full_if_its_free_space_is_below_both_5_GiB_and_a_tenth_of_its_size(long freeGibibytes, long sizeGibibytes, bool isFull) =>
         Assert.Equal(isFull, new DiskSpace(freeGibibytes << 30, sizeGibibytes << 30).IsNearlyFull);
 
     [Fact]
@@ -183,14 +183,15 @@ public sealed class SiloWarningChecksTests : IDisposable
         Assert.Equal("SecretKeyMissing", Assert.Single(warnings.All).Code);
         Assert.Equal(1, _events[SecretKeyMissing]);
 
-        // The next key is configured before it is used.
+        // There is no warning if the silo also has the other silo's key, as it does when a new key is configured
+        // everywhere before it is used.
         await using SiloWarningChecks knowing = new([], null, warnings, log, _time) { SecretKeys = [6, 7], Host = new HostOf(group) };
         knowing.Check();
         Assert.Empty(warnings.All);
     }
 
     [Fact]
-    public async Task A_warning_about_held_back_grants_after_a_restore_is_shown_as_soon_as_the_silo_serves()
+    public async Task The_warning_about_the_grace_period_after_a_restore_appears_as_soon_as_the_silo_starts_serving()
     {
         HttpMemoryGateway group = new() { HeldBackUntil = DateTimeOffset.UtcNow.AddDays(1) };
         using EventLog log = new(_events);
@@ -216,7 +217,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task Deadlocks_and_long_waits_cause_warnings_that_are_shared_with_other_silos_until_they_end()
+    public async Task Warnings_about_deadlocks_and_long_waits_are_shared_with_other_silos_and_cleared_when_the_waits_end()
     {
         LongWaits? waits = null;
         await using StateGateway group = new() { LongWaits = () => waits };

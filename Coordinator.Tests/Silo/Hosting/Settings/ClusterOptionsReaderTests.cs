@@ -18,7 +18,7 @@ public sealed class ClusterOptionsReaderTests
     ];
 
     [Fact]
-    public void A_silo_listens_on_its_link_address_by_default()
+    public void A_silo_listens_for_other_silos_on_its_configured_Link_address_by_default()
     {
         ClusterOptions cluster = Read(Good).Cluster!;
         Assert.Equal("coordinator", cluster.Name);
@@ -35,7 +35,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void Shared_names_are_kept_verbatim_and_invisible_characters_are_reported()
+    public void Cluster_name_and_silo_ids_are_kept_verbatim_and_invisible_characters_in_them_are_reported()
     {
         CoordinatorOptions options = Read([.. Good, ("Cluster:Name", "production\r"), ("Cluster:SiloId", "b\r")]);
         Assert.Equal(("production\r", "b"), (options.Cluster!.Name, options.Cluster.SiloId));
@@ -151,7 +151,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void A_comment_in_a_legacy_code_page_does_not_prevent_startup()
+    public void A_config_file_comment_in_a_legacy_code_page_does_not_prevent_startup()
     {
         string file = Path.GetTempFileName();
         try

@@ -16,8 +16,8 @@ public sealed partial class OptionsPageTests
     {
         HashSet<string> listed = [.. Pages.SelectMany(page => Row().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, $"docs/{page}.md"))))
             .SelectMany(row => Name().Matches(row.Value)).Select(name => name.Groups[1].Value.Replace(":NAME", "", StringComparison.Ordinal))];
-        // The Orleans page lists its options without their common prefix. List options are read by item index, which is
-        // removed here.
+        // docs/orleans.md lists its options without the "Orleans:" prefix. The names of list options contain an item
+        // index, which is removed before the comparison.
         string[] missing = [.. OptionsReader.Names().Select(name => Item().Replace(name, ""))
             .Where(name => !listed.Contains(name) && !listed.Contains(name.Replace("Orleans:", "", StringComparison.Ordinal)))];
         Assert.Empty(missing);

@@ -25,7 +25,7 @@ public sealed class RestoreOptionsTests
     [InlineData("--restore", "--hold-back", "30s")]
     [InlineData("--restore", "--floor", "7")]
     [InlineData("specified more than once", "--restore", "a", "--restore=b")]
-    public void Invalid_restore_options_are_rejected_by_name(string named, params string[] args)
+    public void Invalid_restore_options_are_rejected_with_a_message_that_names_the_problem(string named, params string[] args)
     {
         StartupException refusal = Assert.Throws<StartupException>(() => Read(args));
         Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);

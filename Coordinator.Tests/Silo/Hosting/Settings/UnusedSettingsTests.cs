@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Silo;
 
 /// <summary>
 /// Tests the detection of misplaced settings, using the files in the <c>Misplaced</c> folder. The first line of each
-/// file contains the expected finding. Some files contain only unrelated settings.
+/// file contains the expected warning, or "nothing" if the file has only unrelated settings.
 /// </summary>
 public sealed class UnusedSettingsTests : IDisposable
 {

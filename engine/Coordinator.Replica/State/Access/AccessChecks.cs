@@ -33,7 +33,7 @@ internal static class AccessChecks
         if (!access.IsEnabled)
             return ErrorCode.Ok;
         Principal who = access.PrincipalOf(query.Identity);
-        // To callers that are not allowed to see a session, it appears not to exist.
+        // If the caller is not allowed to see a session, respond as if the session did not exist.
         if (query.GetSession is { } session)
             return MaySee(state, who, query.Identity, session.SessionId) ? ErrorCode.Ok : ErrorCode.SessionNotFound;
         if (query.GetWait is { } wait)
@@ -70,8 +70,8 @@ internal static class AccessChecks
         || (state.Sessions.Find(sessionId) is { } session && state.Access.IsOwn(session.Owner, identity));
 
     /// <summary>
-    /// Returns whether an operation is internal. A leader proposes it for its group, or a silo does after it has
-    /// checked the operator's permission.
+    /// Returns whether an operation is internal and therefore needs no permission check here. Either the leader
+    /// proposes the operation itself, or a silo proposes it after checking the operator's permission.
     /// </summary>
     private static bool IsOfTheGroup(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime or Command.OperationOneofCase.CheckState
@@ -125,7 +125,8 @@ internal static class AccessChecks
         MayHold(access, who, acquire.Kind, acquire.Name)
         && (acquire.Also.Count == 0 || acquire.Also.All(also => MayHold(access, who, also.Kind, also.Name)));
 
-    // A comparison reveals information about its key, so it requires read permission.
+    // A transaction's comparison reveals information about the compared key, so it requires read permission for that
+    // key.
     private static bool MayExecute(AccessControl access, Principal who, Transaction transaction) =>
         transaction.Compares.All(compare => MayRead(access, who, compare.Key))
         && transaction.Then.Concat(transaction.Else).All(operation => operation.OperationCase switch

@@ -5,7 +5,7 @@ namespace Coordinator.Replica.State;
 /// <summary>Holds the group's access policy and evaluates permissions.</summary>
 /// <remarks>
 /// A decision depends only on the policy and the caller's identity, never on a clock, token or key, so all replicas
-/// decide alike (rule 28).
+/// decide alike (safety rule 28).
 /// </remarks>
 /// <param name="operatorsAdminister">See <see cref="StateSettings.OperatorsAdminister"/>.</param>
 /// <param name="featureLevel">
@@ -17,11 +17,12 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     private const int PrincipalsMax = 10_000;
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
-    // Used only for lookups and never enumerated, so its order cannot affect the state.
+    // A cache of principals. It is used only for lookups and never enumerated, so its nondeterministic order cannot
+    // affect the replicated state.
     private readonly Dictionary<string, Principal> _principals = new(StringComparer.Ordinal);
 
-    // The most recent principal for each name. Its groups are nearly always the same, so this avoids building a lookup
-    // key.
+    // The most recently used principal for each identity name. An identity's groups rarely change, so this cache
+    // usually avoids building the lookup key for `_principals`.
     private readonly Dictionary<string, Principal> _latest = new(StringComparer.Ordinal);
 
     /// <summary>The current policy. It is replaced as a whole and never modified.</summary>
@@ -50,11 +51,12 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
 
     private Principal Find(string name, IReadOnlyList<string> groups, bool isOperator)
     {
-        // Names contain no control characters, so the key is unique for each principal.
+        // Identity and group names cannot contain control characters, so joining them with newlines gives a unique key
+        // for each principal.
         string key = groups.Count == 0 && !isOperator ? name : $"{(isOperator ? "\n" : "")}{name}\n{string.Join('\n', groups)}";
         if (_principals.TryGetValue(key, out Principal? known))
             return known;
-        // This is only a cache. Sessions and leases keep their own references to their principals.
+        // Clearing the full cache is safe, because sessions and leases keep their own references to their principals.
         if (_principals.Count >= PrincipalsMax)
         {
             _principals.Clear();
@@ -73,7 +75,8 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     {
         if (!IsEnabled || who.IsOperator)
             return true;
-        // Permission to write settings includes permission to roll them out.
+        // Permission to write settings includes permission to roll them out. A rollout key is therefore checked as the
+        // settings key that it refers to.
         if (kind == AccessKind.Config && (featureLevel?.Invoke() ?? FeatureLevels.Known) >= FeatureLevels.Releases)
             prefix = ReleaseNames.SettingsOf(prefix);
         foreach (AccessGrant grant in who.GrantsOf(Index))
@@ -87,16 +90,22 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     public bool Allows(Principal who, Permission permission, HoldingKind kind, string prefix) =>
         Allows(who, permission, KindOf(kind), prefix);
 
-    /// <summary>Returns whether a permission is granted for at least one name.</summary>
+    /// <summary>Returns whether a principal has a permission for at least one resource or key.</summary>
     public bool AllowsSomewhere(Principal who, Permission permission) =>
         !IsEnabled || who.IsOperator || who.GrantsOf(Index).Exists(grant => Has(grant, permission));
 
-    /// <summary>Returns whether an identity can administer the cluster, with or without an enabled policy.</summary>
+    /// <summary>
+    /// Returns whether an identity is allowed to administer the cluster. If an access policy is enabled, this requires
+    /// the <c>Administer</c> permission. Otherwise, it depends on <see cref="StateSettings.OperatorsAdminister"/>.
+    /// </summary>
     public bool MayAdminister(Identity? who) => IsEnabled
         ? AllowsSomewhere(PrincipalOf(who), Permission.Administer)
         : !operatorsAdminister || who is not { Admitted: true };
 
-    /// <summary>Returns whether one or more grants explicitly list a permission for all names of all kinds.</summary>
+    /// <summary>
+    /// Returns whether a principal has a permission for every resource and key of every kind. The policy must list the
+    /// permission explicitly, so a permission that is only implied by another does not count.
+    /// </summary>
     public bool AllowsEverywhere(Principal who, Permission permission) => !IsEnabled || who.IsOperator
         || Array.TrueForAll(Kinds, kind => who.GrantsOf(Index).Exists(grant => grant.Permissions.Contains(permission)
             && grant.Prefix.Length == 0 && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind))));
@@ -110,8 +119,8 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
         || AllowsSomewhere(who, Permission.Hold) || AllowsSomewhere(who, Permission.Write);
 
     /// <summary>
-    /// Returns whether an identity can act as the owner of a session or lease. Having the operator's name does not give
-    /// access to the operator's sessions.
+    /// Returns whether a caller is allowed to act as the owner of a session or lease. An ordinary identity that has the
+    /// same name as the operator cannot use the operator's sessions.
     /// </summary>
     public bool IsOwn(Principal owner, Identity? who) =>
         !IsEnabled || who is { Operator: true } || (who is not null && who.Name == owner.Name && !owner.IsOperator);

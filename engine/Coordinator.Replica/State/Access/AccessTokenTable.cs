@@ -25,7 +25,8 @@ internal sealed class AccessTokenTable
 
     private readonly SortedBlocks<long, AccessToken, Int64Order> _byId = new();
 
-    // Used only for lookups and never enumerated, so its order cannot affect the state.
+    // An index of the tokens by hash. It is used only for lookups and never enumerated, so its nondeterministic order
+    // cannot affect the replicated state.
     private readonly Dictionary<ByteString, AccessToken> _byHash = [];
 
     public SortedBlocks<long, AccessToken, Int64Order> ById => _byId;
@@ -34,13 +35,14 @@ internal sealed class AccessTokenTable
 
     public OperationResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
     {
-        // This is a retry by a silo that did not receive the first response.
+        // If the token already exists, this command is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
             return OperationResult.Done(known.Id);
         long forgettableMs = create.CreatedUnixMs - KeptAfterEndMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
-        // The creating silo's clock may be wrong, so remove only as many expired tokens as are needed to make room.
+        // Expiration is judged by the clock of the silo that creates the new token, and that clock may be wrong.
+        // Therefore, remove an expired token only when the table is full, and remove only one.
         else if (_byId.Count >= TokensMax && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
         if (_byId.Count >= TokensMax)

@@ -9,21 +9,26 @@ using Google.Protobuf;
 namespace Coordinator.Replica.State;
 
 /// <summary>A change that the audit log records.</summary>
-/// <param name="OldVersion">The previous version, or 0 if the item did not exist.</param>
-/// <param name="NewVersion">The new version, or 0 if the item was deleted.</param>
+/// <param name="OldVersion">
+/// The version of the changed object, such as a key, before the change. It is 0 if the object did not exist.
+/// </param>
+/// <param name="NewVersion">The version after the change, or 0 if the object was deleted.</param>
 internal readonly record struct AuditedChange(string Action, string Name, long OldVersion = 0, long NewVersion = 0);
 
 /// <summary>A record in the audit log.</summary>
 /// <param name="UnixMs">
-/// The wall-clock time, or 0 if none was recorded. This parameter and the next are not covered by the chained hash.
+/// The wall-clock time, or 0 if none was recorded. The audit log's hash chain does not cover this value.
 /// </param>
 /// <param name="SessionMetadata">
-/// The metadata of the requesting session. It is the only information about an anonymous caller.
+/// The metadata of the requesting session, which is the only information about an anonymous caller. The hash chain does
+/// not cover this value.
 /// </param>
 internal sealed record AuditEntry(
     long Number, long EntryIndex, long AtUs, string Caller, string Address, AuditedChange Change, ByteString Hash, long UnixMs, string SessionMetadata)
 {
-    /// <summary>Returns the hash that is used to compare replicas.</summary>
+    /// <summary>
+    /// Returns this record's contribution to the state hash, which replicas compare to detect diverging states.
+    /// </summary>
     public ulong StateHash()
     {
         var hash = new StateHash((ulong)Number);
@@ -78,10 +83,16 @@ internal sealed class AuditLog : ILargeList
 
     public IEnumerable<AuditEntry> Entries => After(0);
 
-    /// <summary>Returns the retained records after a number, without scanning the earlier ones.</summary>
+    /// <summary>
+    /// Returns the retained records whose record number is greater than <paramref name="number"/>, without scanning the
+    /// earlier records.
+    /// </summary>
     public IEnumerable<AuditEntry> After(long number) => _entries.Skip(_start + (int)Math.Clamp(number - FirstNumber + 1, 0, Count));
 
-    /// <summary>Returns the records before a number, newest first. A number of 0 returns all records.</summary>
+    /// <summary>
+    /// Returns the retained records whose record number is less than <paramref name="number"/>, newest first. A number
+    /// of 0 returns all retained records.
+    /// </summary>
     public IEnumerable<AuditEntry> Before(long number)
     {
         for (long i = (number == 0 ? NextNumber : Math.Min(number, NextNumber)) - 1; i >= FirstNumber; i--)
@@ -113,7 +124,10 @@ internal sealed class AuditLog : ILargeList
         : level >= FeatureLevels.OperatorsToldApart ? AccessRules.RecordedName(who)
         : who.Name;
 
-    /// <summary>Sets the position when a snapshot is loaded, before its records are restored.</summary>
+    /// <summary>
+    /// Sets the next record number and the last hash of the chain. Called when a snapshot is loaded, before its records
+    /// are restored.
+    /// </summary>
     public void StartAt(long nextNumber, ByteString lastHash) => (NextNumber, LastHash) = (nextNumber, lastHash);
 
     public void Restore(AuditEntry entry)

@@ -3,10 +3,10 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Indexes an access policy by identity and group. The indexed policy must never be modified.</summary>
+/// <summary>Indexes an access policy by identity and user group. The indexed policy must never be modified.</summary>
 /// <remarks>
-/// A policy change looks up every session's owner within one entry. The cost of a lookup therefore must not depend on
-/// how many other identities the policy lists.
+/// Applying a policy change looks up the owner of every session within one log entry. The cost of a lookup therefore
+/// must not depend on how many other identities the policy lists.
 /// </remarks>
 internal sealed class PolicyIndex
 {
@@ -14,7 +14,8 @@ internal sealed class PolicyIndex
     private readonly Named<string> _roles;
     private readonly Named<AccessQuota> _quotas;
 
-    // Keyed by the set of roles, so that thousands of principals with the same roles share one list.
+    // The cached grant lists, keyed by the set of role names, so that thousands of principals with the same roles share
+    // one list.
     private readonly Dictionary<string, List<AccessGrant>> _grants = new(StringComparer.Ordinal);
 
     public PolicyIndex(AccessPolicy policy)
@@ -24,9 +25,9 @@ internal sealed class PolicyIndex
         _quotas = new Named<AccessQuota>(policy.Quotas.Select(quota => (quota, quota.Identities, quota.Groups, quota.Everybody)));
     }
 
-    /// <summary>Returns what the policy assigns to an identity.</summary>
+    /// <summary>Returns the permission grants that the policy assigns to an identity.</summary>
     /// <param name="name">
-    /// The identity's name. It is empty for an anonymous caller, which matches no identity or group.
+    /// The identity's name. It is empty for an anonymous caller, to which only the rules for all callers apply.
     /// </param>
     public List<AccessGrant> GrantsOf(string name, IReadOnlyList<string> groups)
     {
@@ -38,7 +39,10 @@ internal sealed class PolicyIndex
         return grants;
     }
 
-    /// <inheritdoc cref="GrantsOf"/>
+    /// <summary>Returns the quota limits that the policy assigns to an identity.</summary>
+    /// <param name="name">
+    /// The identity's name. It is empty for an anonymous caller, to which only the quotas for all callers apply.
+    /// </param>
     public QuotaLimits LimitsOf(string name, IReadOnlyList<string> groups) =>
         QuotaLimits.OfIdentity(_quotas.OfIdentity(name), _quotas.OfGroups(name, groups), _quotas.OfEverybody);
 

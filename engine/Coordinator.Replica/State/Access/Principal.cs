@@ -34,10 +34,13 @@ internal sealed class Principal(string name, IReadOnlyList<string> groups, bool 
     }
 
     /// <summary>
-    /// Returns the owner of this principal's session or lease after <paramref name="who"/> has used it. The same
-    /// identity stays the owner with its current groups. An anonymous owner is replaced by any caller except an
-    /// operator.
+    /// Returns the new owner of a session or lease that this principal owns, after <paramref name="who"/> has used it.
     /// </summary>
+    /// <remarks>
+    /// If <paramref name="who"/> has the same name, it becomes the owner, which updates the owner's groups. If the
+    /// current owner is anonymous, any caller except an operator becomes the owner. Otherwise, the owner does not
+    /// change.
+    /// </remarks>
     public Principal AfterUseBy(Principal who) => who.Name == name || (name.Length == 0 && !who.IsOperator) ? who : this;
 
     public List<AccessGrant> GrantsOf(PolicyIndex policy)

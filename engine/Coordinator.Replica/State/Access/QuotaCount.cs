@@ -4,7 +4,10 @@ namespace Coordinator.Replica.State;
 
 /// <summary>The usage of each quota kind for one identity or one name prefix.</summary>
 /// <param name="prefix">The prefix, or <see langword="null"/> for the usage of an identity.</param>
-/// <param name="limits">The limits of a prefix. The limits of an identity depend on the policy and its groups.</param>
+/// <param name="limits">
+/// The limits for the prefix. This is <see langword="null"/> for an identity, whose limits depend on its current groups
+/// and are looked up in the policy.
+/// </param>
 internal sealed class QuotaCount(string identity, string? prefix = null, QuotaLimits? limits = null)
 {
     private readonly long[] _amounts = new long[QuotaLimits.Kinds.Length];

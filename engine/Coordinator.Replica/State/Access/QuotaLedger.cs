@@ -3,10 +3,11 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Counts the usage of everything that quotas limit. Nothing is counted while the policy has no quotas.
+/// Counts the sessions, grants, waiters, keys, bytes and jobs that quotas limit, per identity and per prefix. Nothing
+/// is counted while the policy has no quotas.
 /// </summary>
 /// <remarks>
-/// An item is counted only when it is created and when it is removed, so a full recount always gives the same result.
+/// The counts change only when such an object is created or removed, so a full recount always gives the same result.
 /// </remarks>
 internal sealed class QuotaLedger
 {
@@ -17,7 +18,10 @@ internal sealed class QuotaLedger
     private AccessPolicy _policy = new();
     private PolicyIndex _index = new(new AccessPolicy());
 
-    /// <summary>The distinct prefix lengths in ascending order. Counting a name takes one lookup per length.</summary>
+    /// <summary>
+    /// The distinct lengths of the prefixes that have quotas, in ascending order. Finding the quotas for a name takes
+    /// one dictionary lookup per length.
+    /// </summary>
     private int[] _lengths = [];
     private bool _isTrying;
 
@@ -57,8 +61,8 @@ internal sealed class QuotaLedger
             Count(job, 1);
     }
 
-    /// <summary>Updates the usage for an item.</summary>
-    /// <param name="times">1 if the item is created, or -1 if it is removed.</param>
+    /// <summary>Updates the quota usage when a session, grant, wait, key or job is created or removed.</summary>
+    /// <param name="times">1 if the object is created, or -1 if it is removed.</param>
     public void CountSession(Principal owner, int times)
     {
         if (IsCounting)
@@ -73,8 +77,8 @@ internal sealed class QuotaLedger
     }
 
     /// <summary>
-    /// Updates the usage for one part of a claim. A waiting upgrade adds nothing, because its shared lock is already
-    /// counted.
+    /// Updates the quota usage for one of the resources that an acquire request holds or waits for. A waiting upgrade
+    /// to a write lock adds nothing, because its read lock is already counted.
     /// </summary>
     /// <inheritdoc cref="CountSession"/>
     public void Count(ClaimPart part, bool waits, int times)
@@ -116,12 +120,14 @@ internal sealed class QuotaLedger
     }
 
     /// <summary>
-    /// Returns the first quota that the usage added by <paramref name="count"/> would exceed, or <see langword="null"/>
-    /// if there is none. The added usage is reverted.
+    /// Checks whether a planned change would exceed a quota. The <paramref name="count"/> callback adds the change's
+    /// usage to this ledger, and this method reverts that usage afterward.
     /// </summary>
     /// <param name="owner">
-    /// The future owner. Use <see cref="Binds"/> first to check whether quotas apply to the caller.
+    /// The principal that would own the new objects. Call <see cref="Binds"/> first to check whether quotas apply to
+    /// the caller.
     /// </param>
+    /// <returns>The first quota that would be exceeded, or <see langword="null"/> if there is none.</returns>
     public ExceededQuota? FindExceeded(Principal owner, Action<QuotaLedger> count)
     {
         _isTrying = true;
@@ -133,7 +139,8 @@ internal sealed class QuotaLedger
         ExceededQuota? exceeded = null;
         for (int i = 0; i < after.Length && exceeded is null; i++)
         {
-            // An owner that is over a lowered quota can still reduce its usage.
+            // Only an increase can exceed a quota. An owner that is above a recently lowered quota can still reduce its
+            // usage.
             (QuotaCount use, QuotaKind kind, _) = _steps[i];
             if (after[i] > use[kind] && (use.Limits ?? owner.LimitsOf(_index))[kind] is { } limit && after[i] > limit)
                 exceeded = Describe(use, kind, limit);
@@ -171,7 +178,8 @@ internal sealed class QuotaLedger
     }
 
     /// <summary>
-    /// Returns the identity to charge, or <see langword="null"/> for an operator, which has no quotas.
+    /// Returns the name of the identity whose quota an owner's usage counts against, or <see langword="null"/> for an
+    /// operator, which has no quotas.
     /// </summary>
     private static string? IdentityOf(Principal owner) => owner.IsOperator ? null : owner.Name;
 

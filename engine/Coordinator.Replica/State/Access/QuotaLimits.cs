@@ -36,7 +36,10 @@ internal sealed class QuotaLimits
         return limits;
     }
 
-    /// <summary>Sets the limits for the kinds that do not have one yet.</summary>
+    /// <summary>
+    /// Takes the highest limit of each kind from <paramref name="quotas"/>, but only for the kinds that do not have a
+    /// limit yet.
+    /// </summary>
     private void Take(IEnumerable<AccessQuota> quotas)
     {
         foreach (IGrouping<QuotaKind, QuotaLimit> alike in quotas.SelectMany(quota => quota.Limits).ToLookup(limit => limit.Kind))

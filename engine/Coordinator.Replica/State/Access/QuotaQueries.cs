@@ -28,7 +28,8 @@ internal static class QuotaQueries
 
     private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer answer)
     {
-        // An identity's groups are known only from its sessions.
+        // An identity's limits depend on its user groups, which the replicated state knows only from the identity's
+        // sessions.
         var owners = new Dictionary<string, Principal>(StringComparer.Ordinal);
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
@@ -52,7 +53,8 @@ internal static class QuotaQueries
     }
 
     /// <summary>
-    /// Returns whether a caller can use all names with a prefix, and is therefore allowed to see that prefix's usage.
+    /// Returns whether a caller is allowed to write or hold all names that start with a prefix. Such a caller is also
+    /// allowed to see the quota usage of that prefix.
     /// </summary>
     private static bool IsOwn(AccessControl access, Principal who, string prefix) =>
         Array.Exists(Kinds, kind => access.Allows(who, Permission.Write, kind, prefix) || access.Allows(who, Permission.Hold, kind, prefix));

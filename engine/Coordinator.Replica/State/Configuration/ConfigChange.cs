@@ -22,8 +22,9 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     public ConfigRecord? After { get; } = after;
 
     /// <summary>
-    /// The running sum of the hashes of all changes in the local history up to this one. The difference between two
-    /// sums is the hash of the changes in between, so compacting a million changes takes one subtraction.
+    /// The running sum of the hashes of all changes in the local history, up to and including this one. The difference
+    /// between two such sums is the hash of the changes in between, so updating the history's hash after a compaction
+    /// takes only one subtraction.
     /// </summary>
     public ulong HashThrough { get; set; }
 
@@ -31,7 +32,8 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     public long BytesThrough { get; set; }
 
     /// <summary>
-    /// The size that the history retains for this change, which consists of the key and the replaced value.
+    /// The number of bytes that this change adds to the history, which is the size of the key and of the replaced value
+    /// and content type.
     /// </summary>
     public long Bytes => Key.Length + (Before is null ? 0 : Before.ValueSpan.Length + Before.ContentType.Length);
 

@@ -13,6 +13,7 @@ internal ref struct ConfigCursor
     private bool _hasPresent;
     private bool _hasChanged;
 
+    /// <summary>Creates a cursor that is positioned before the first matching key.</summary>
     /// <param name="after">The key after which to start, or an empty string to start at the beginning.</param>
     /// <param name="revision">The revision to read, or 0 for the current state.</param>
     public ConfigCursor(ConfigStore store, string prefix, string after, long revision)

@@ -14,8 +14,8 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
 {
     private readonly SortedDictionary<string, ConfigRecord?> _changes = new(StringComparer.Ordinal);
 
-    // The net number of keys that the draft binds to its session. The per-session limit applies to this plus the keys
-    // already bound.
+    // The number of keys that this draft binds to the writing session, minus those that it unbinds or deletes. The
+    // per-session limit applies to the sum of this number and the keys that are already bound.
     private int _bound;
 
     /// <summary>
@@ -30,7 +30,7 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
     public ConfigRecord? Find(string key) =>
         _changes.TryGetValue(key, out ConfigRecord? changed) ? changed : store.Find(key);
 
-    /// <summary>Puts a key.</summary>
+    /// <summary>Creates or updates a key in the draft.</summary>
     /// <param name="session">The writing session, or <see langword="null"/> if there is none.</param>
     public ErrorCode Put(PutConfig put, Session? session)
     {
@@ -48,7 +48,10 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         return ErrorCode.Ok;
     }
 
-    /// <summary>Puts the value from an earlier revision as a new write that is not bound to a session.</summary>
+    /// <summary>
+    /// Restores a key's value from an earlier revision. The value is written as a new change that is not bound to a
+    /// session.
+    /// </summary>
     public ErrorCode PutAgain(string key, ConfigRecord then)
     {
         if (IsFull(key))

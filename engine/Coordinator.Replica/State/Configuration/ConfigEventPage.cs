@@ -13,32 +13,34 @@ internal readonly record struct KeyEvent(string Key, ConfigRecord? Current, Conf
 /// <summary>All changes that one revision made to the requested keys, in key order. The list is never empty.</summary>
 internal sealed record RevisionEvents(long Revision, IReadOnlyList<KeyEvent> Events);
 
-/// <summary>A page of configuration events.</summary>
+/// <summary>A batch of configuration change events for a watch.</summary>
 /// <param name="Error">
-/// <see cref="ErrorCode.Compacted"/> or <see cref="ErrorCode.RevisionInFuture"/> if the read failed. The page then has
+/// <see cref="ErrorCode.Compacted"/> or <see cref="ErrorCode.RevisionInFuture"/> if the read failed. The batch then has
 /// no events.
 /// </param>
 /// <param name="NextRevision">
-/// The revision at which to continue. All earlier events have been read, so it serves as a progress mark (rule 22).
-/// After the last event, it is the group's revision plus one.
+/// The revision at which the watch continues. All events of earlier revisions have been delivered (safety rule 22). If
+/// no more events exist, this is the group's current revision plus one.
 /// </param>
 internal readonly record struct ConfigEventPage(
     ErrorCode Error, IReadOnlyList<RevisionEvents> Revisions, long NextRevision)
 {
     /// <summary>
-    /// The maximum number of changes that a page examines, apart from finishing the current revision. It bounds the
-    /// duration of a read.
+    /// The maximum number of changes that are examined for one batch of watch events, which bounds the duration of a
+    /// read. The last revision is always completed, even if that exceeds the limit.
     /// </summary>
     public const int ChangesReadMax = 10_000;
 
     private const int EventBytes = 64;
 
     /// <summary>
-    /// Reads the events of a key or prefix, starting at a revision. A page contains only complete revisions.
+    /// Reads one batch of change events for a key or prefix, starting at a revision. A batch contains only complete
+    /// revisions.
     /// </summary>
     /// <param name="key">The key or prefix. An empty prefix matches all keys.</param>
     /// <param name="bytesMax">
-    /// The target page size. The page ends after the revision that exceeds it, so a read always makes progress.
+    /// The target size of the batch. The batch ends after the revision that makes it exceed this size, so a read always
+    /// makes progress.
     /// </param>
     public static ConfigEventPage Read(
         ConfigStore store, string key, bool isPrefix, long fromRevision, int bytesMax, bool withPrevious)
@@ -73,8 +75,9 @@ internal readonly record struct ConfigEventPage(
     }
 
     /// <summary>
-    /// Builds a page like <see cref="Read"/>, but from changes that were collected as they were made. A waiting watcher
-    /// therefore misses no change that has since been compacted, and the cost depends only on the page's contents.
+    /// Builds a batch of watch events like <see cref="Read"/>, but from changes that were collected for the watch as
+    /// they happened. A waiting watcher therefore misses no change that has since been compacted, and the cost depends
+    /// only on the size of the batch.
     /// </summary>
     /// <param name="noted">All changes that match the watch, oldest first.</param>
     public static ConfigEventPage Of(
@@ -92,10 +95,12 @@ internal readonly record struct ConfigEventPage(
         return reader.Page(store.Revision + 1);
     }
 
-    /// <param name="bytesMax">The target page size.</param>
+    /// <summary>Collects configuration changes into one batch of watch events.</summary>
+    /// <param name="bytesMax">The target size of the batch.</param>
     /// <param name="withPrevious">Whether to include the previous records.</param>
     /// <param name="throughRevision">
-    /// The revision through which the page must extend, because the history can no longer supply those changes.
+    /// The last compacted revision. The batch does not end before this revision, because a later read could not get
+    /// those changes from the history.
     /// </param>
     private sealed class Reader(int bytesMax, bool withPrevious, long throughRevision = 0)
     {
@@ -105,7 +110,7 @@ internal readonly record struct ConfigEventPage(
         private int _looked;
         private long _revision;
 
-        // A page ends only between revisions, so it never contains part of a revision.
+        // A batch of watch events ends only between revisions, so it never contains part of a revision.
         public bool EndsBefore(long revision)
         {
             bool isBetween = _looked > 0 && revision != _revision;

@@ -1,25 +1,28 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// All changes after <see cref="CompactedRevision"/>, ordered by revision and then by key, with a second index by key.
+/// All configuration changes after <see cref="CompactedRevision"/>, ordered by revision and then by key, with a second
+/// index by key.
 /// </summary>
 /// <remarks>
-/// Every retained revision has at least one change, and a change's previous record is the result of the preceding
-/// change to that key. Compaction moves a boundary immediately and identically on every replica. Changes below the
-/// boundary are freed gradually. They use memory for a while, but never appear in a response, hash or snapshot.
+/// Every retained revision has at least one change. The previous record in a change is the result of the preceding
+/// change to that key. Compaction advances <see cref="CompactedRevision"/> immediately and identically on every
+/// replica, but frees the compacted changes gradually. Those changes use memory for a while, but never appear in a
+/// response, hash or snapshot.
 /// </remarks>
 internal sealed class ConfigHistory(long compactedRevision)
 {
     /// <summary>
-    /// The number of compacted changes that one entry frees, in addition to the number added since the previous entry.
-    /// The backlog therefore always shrinks.
+    /// The number of compacted changes that are freed each time a log entry is applied, in addition to one for each
+    /// newly added change. The backlog of compacted changes therefore always shrinks.
     /// </summary>
     public const int DroppedPerEntry = 512;
 
     private readonly SortedBlocks<string, ChangeQueue, OrdinalOrder> _byKey = new();
     private readonly ChangeQueue _changes = new();
 
-    // The index of the first change above the boundary, and the sums for the changes below it.
+    // The position of the first change that is not compacted. The next two fields hold the hash sum and the byte sum of
+    // the compacted changes.
     private int _first;
     private ulong _hashBelow;
     private long _bytesBelow;
@@ -33,7 +36,8 @@ internal sealed class ConfigHistory(long compactedRevision)
     public long CompactedRevision { get; private set; } = compactedRevision;
 
     /// <summary>
-    /// The earliest time for which the current revision is known. It has no time until the first time is recorded.
+    /// The oldest revision that can be looked up by wall-clock time, together with its time. The time is 0 until the
+    /// first wall-clock time is recorded.
     /// </summary>
     public TimedRevision Oldest { get; private set; }
 
@@ -56,7 +60,10 @@ internal sealed class ConfigHistory(long compactedRevision)
     /// <summary>The changes for each key. They can include compacted changes.</summary>
     public SortedBlocks<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
 
-    /// <summary>Returns the last entry's changes after a revision, even if they are already compacted.</summary>
+    /// <summary>
+    /// Returns the changes after <paramref name="revision"/> that the last applied log entry made, even if they have
+    /// already been compacted.
+    /// </summary>
     public IEnumerable<ConfigChange> LastSince(long revision)
     {
         for (int i = _changes.FirstAbove(revision); i < _changes.Count; i++)
@@ -93,7 +100,10 @@ internal sealed class ConfigHistory(long compactedRevision)
         return first < changes.Count;
     }
 
-    /// <summary>Advances the compaction boundary, which never moves back.</summary>
+    /// <summary>
+    /// Compacts the history up to and including <paramref name="revision"/>. Does nothing if that revision is already
+    /// compacted.
+    /// </summary>
     public void Compact(long revision)
     {
         if (revision <= CompactedRevision)
@@ -118,14 +128,17 @@ internal sealed class ConfigHistory(long compactedRevision)
             Compact(LastOf(settings, logTimeUs).Revision);
     }
 
-    /// <summary>Starts the time index at the first entry that carries a wall-clock time.</summary>
+    /// <summary>
+    /// Records the first revision that can be looked up by wall-clock time. Only the first call with a time has an
+    /// effect.
+    /// </summary>
     public void BeginTimes(long revision, long unixMs)
     {
         if (Oldest.UnixMs == 0)
             Oldest = new TimedRevision(revision, unixMs);
     }
 
-    /// <summary>Restores the earliest known time from a snapshot.</summary>
+    /// <summary>Restores <see cref="Oldest"/> from a snapshot.</summary>
     public void Restore(TimedRevision oldest) => Oldest = oldest;
 
     /// <summary>
@@ -168,8 +181,8 @@ internal sealed class ConfigHistory(long compactedRevision)
         }
     }
 
-    // Finds the last change that must be dropped because of its age or the size limit. Both criteria are monotonic
-    // along the queue.
+    // Finds the last change that must be dropped because it is too old or because the history is too large. A binary
+    // search works, because every change before such a change must be dropped too.
     private ConfigChange LastOf(StateSettings settings, long logTimeUs)
     {
         int low = 0;

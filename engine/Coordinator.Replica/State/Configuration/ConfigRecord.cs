@@ -33,7 +33,7 @@ internal class ConfigRecord
 
     public string ContentType { get; }
 
-    /// <summary>The version, which is 1 when the key is created and increases with each put.</summary>
+    /// <summary>The version, which is 1 when the key is created and increases by one with each write.</summary>
     public long Version { get; }
 
     public long CreateRevision { get; }
@@ -53,7 +53,10 @@ internal class ConfigRecord
     /// </summary>
     public virtual string? Writer => null;
 
-    /// <summary>Creates a record of the smallest suitable type.</summary>
+    /// <summary>
+    /// Creates a record, using a subclass only if the key has a writer or is bound to a session. This saves memory for
+    /// plain keys.
+    /// </summary>
     /// <param name="sessionId">The session to bind the key to, or 0 for none.</param>
     public static ConfigRecord Of(
         ByteString value, string contentType, long version, long createRevision, long modifyRevision, long sessionId, string? writer = null,
@@ -90,8 +93,8 @@ internal class ConfigRecord
 }
 
 /// <summary>
-/// A record with a known writer. It is a separate type, as is <see cref="BoundConfigRecord"/>, so that plain records
-/// need no space for these fields.
+/// A configuration record that stores the identity of its writer. Like <see cref="BoundConfigRecord"/>, it is a
+/// separate type so that plain records use no memory for the additional field.
 /// </summary>
 internal class OwnedConfigRecord(
     ByteString value, string contentType, long version, long createRevision, long modifyRevision, long modifyUnixMs, string? writer)

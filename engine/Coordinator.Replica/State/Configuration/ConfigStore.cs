@@ -17,7 +17,8 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
 
     private static readonly SortedSet<string> NoKeys = [];
 
-    // Used only for lookups and never enumerated, so its order cannot affect the state.
+    // The interned content types. This dictionary is used only for lookups and never enumerated, so its
+    // nondeterministic order cannot affect the replicated state.
     private readonly Dictionary<string, string> _contentTypes = new(StringComparer.Ordinal);
 
     private readonly SortedBlocks<long, SortedSet<string>, Int64Order> _bySession = new();
@@ -95,8 +96,8 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     /// <summary>Compacts the history according to its limits. Called at the end of each entry.</summary>
     public void Tidy(long logTimeUs)
     {
-        // Drop the backlog first, so that this entry's own changes stay available to watchers even if they are
-        // compacted now.
+        // Free the previously compacted changes before compacting again. The changes of the current log entry then stay
+        // available to watchers, even if they are compacted immediately.
         History.DropBacklog();
         History.Compact(settings, Revision, logTimeUs);
     }

@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds keys by a part of their name, or lists one folder. As in <see cref="HoldingSearch"/>, a query examines a
-/// bounded number of items. A subfolder counts as one item regardless of how many keys it contains.
+/// Finds keys that contain a search text, or lists the direct children of a key prefix like a folder. As in
+/// <see cref="HoldingSearch"/>, one query examines a limited number of keys. A subfolder counts as one key regardless
+/// of how many keys it contains.
 /// </summary>
 internal static class KeySearch
 {
@@ -44,7 +45,8 @@ internal static class KeySearch
     }
 
     /// <summary>
-    /// Returns a key that sorts after all keys in a folder and not after any later key. It relies on '0' following '/'.
+    /// Returns the smallest string that sorts after all keys in a folder. It replaces the trailing '/' with '0', which
+    /// is the next character in ordinal order.
     /// </summary>
     private static string Behind(string folder) => $"{folder[..^1]}0";
 }

@@ -23,7 +23,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
     // block each time.
     private Block? _spare;
 
-    // The token that marks the blocks that this map owns exclusively.
+    // Identifies the blocks that this map can modify in place. A block with a different owner is shared with a copy and
+    // must be cloned first.
     private object _owner = new();
 
     public int Count { get; private set; }
@@ -153,7 +154,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
             MergeWithNext(b - 1);
     }
 
-    // Leave spare room, or the next insertion would split the block again.
+    // Merge two blocks only if the result is at most three quarters full. Otherwise, the next insertions would split it
+    // again.
     private bool FitTogether(int b) => _blocks[b].Count + _blocks[b + 1].Count <= BlockCapacity * 3 / 4;
 
     private void MergeWithNext(int b)

@@ -1,13 +1,14 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// One acquire. It first waits in the queue of each of its resources, and then holds them until each is released. Its
-/// ID is the index of the acquire's entry.
+/// One acquire request for one or more resources, from the time it is queued until it is released. Its ID is the index
+/// of the request's log entry.
 /// </summary>
 /// <remarks>
-/// A claim is either in all of its queues or in none (rule 20), and is in either its session's waits or its session's
-/// holdings. <see cref="DueItem.DueUs"/> is the end of a bounded wait, and after the grant, the end of the maximum hold
-/// time or lease.
+/// A claim first waits in the queue of each of its resources, and then holds the resources until each is released. It
+/// is either in all of those queues or in none (safety rule 20). Its session lists it either as waiting or as held.
+/// <see cref="DueItem.DueUs"/> is the wait timeout while the claim waits. After the grant, it is the end of the maximum
+/// hold time or of the lease.
 /// </remarks>
 internal sealed class Claim : DueItem
 {
@@ -21,10 +22,12 @@ internal sealed class Claim : DueItem
     /// <summary>The session, or <see langword="null"/> for a lease.</summary>
     public Session? Session { get; }
 
-    /// <summary>The lease terms, or <see langword="null"/> for a session's claim.</summary>
+    /// <summary>
+    /// The TTL and owner if this claim is a lease, or <see langword="null"/> if it belongs to a session.
+    /// </summary>
     public LeaseTerms? Lease { get; set; }
 
-    /// <summary>The request ID of the acquire, or 0 if it had none.</summary>
+    /// <summary>The ID of the acquire request, or 0 if it had none.</summary>
     public long RequestId { get; init; }
 
     /// <summary>The holder's label. For a lease, the owner.</summary>
@@ -52,20 +55,24 @@ internal sealed class Claim : DueItem
     /// </summary>
     public bool IsUpgrade { get; init; }
 
-    /// <summary>For an upgrade, the request ID of the hold that becomes exclusive, or 0 for the first hold.</summary>
+    /// <summary>
+    /// For an upgrade, the ID of the earlier acquire request whose read lock becomes a write lock. A value of 0 refers
+    /// to the session's first acquisition of the lock.
+    /// </summary>
     public long UpgradedRequestId { get; init; }
 
     /// <summary>The token of the shared grant that this upgrade replaced, or 0 if it replaced none.</summary>
     public long UpgradedFrom { get; set; }
 
     /// <summary>
-    /// For a granted upgrade, whether the replaced grant was upgradeable. That mode is restored if the upgrade is
-    /// canceled.
+    /// For a granted upgrade, whether the session held an upgradeable read lock before. If the upgrade is canceled, the
+    /// session returns to that mode.
     /// </summary>
     public bool WasUpgradeable { get; set; }
 
     /// <summary>
-    /// Whether the session continues other work during this wait, in which case the wait cannot be part of a deadlock.
+    /// Whether the session continues other work while this request waits. Deadlock detection ignores such a wait,
+    /// because the session can still release its locks.
     /// </summary>
     public bool IsConcurrent { get; init; }
 
@@ -75,10 +82,16 @@ internal sealed class Claim : DueItem
     /// </summary>
     public bool IsKept { get; set; }
 
-    /// <summary>The parts in request order. After the grant, only the parts that are still held.</summary>
+    /// <summary>
+    /// One part for each requested resource, in request order. After the grant, the list contains only the resources
+    /// that are still held.
+    /// </summary>
     public List<ClaimPart> Parts { get; } = new(1);
 
-    /// <summary>The reservation of a claim that waits for several resources, or null for any other claim.</summary>
+    /// <summary>
+    /// The state with which a waiting request for several resources reserves those that are free, or
+    /// <see langword="null"/> for any other request.
+    /// </summary>
     public Reservation? Reservation { get; set; }
 
     /// <summary>The log time at which the claim was queued, or at which it was granted.</summary>
@@ -95,18 +108,18 @@ internal sealed class Claim : DueItem
     public bool IsHolding => Token != 0;
 
     /// <summary>
-    /// Returns whether a token refers to this claim. A token of 0 matches any claim. The token before an upgrade also
-    /// matches, because the client may have missed the upgrade's response.
+    /// Returns whether a fencing token refers to this grant. A token of 0 matches any grant. The token from before an
+    /// upgrade to a write lock also matches, because the client may have missed the upgrade's response.
     /// </summary>
     public bool IsKnownBy(long token) => token == 0 || token == Token || (UpgradedFrom != 0 && token == UpgradedFrom);
 
-    /// <summary>The claim's node in the session's list of waits or holdings.</summary>
+    /// <summary>This claim's node in its session's linked list of waiting or granted claims.</summary>
     public LinkedListNode<Claim> InSession { get; }
 }
 
 /// <summary>The terms of a lease.</summary>
 /// <param name="Nonce">
-/// The nonce that identifies retries of the acquire, or <see langword="null"/> if it had none.
+/// The nonce that identifies retries of the acquire request, or <see langword="null"/> if it had none.
 /// </param>
 /// <param name="Owner">The owner as of the last renewal.</param>
 internal sealed record LeaseTerms(long TtlUs, UInt128? Nonce, Principal Owner);

@@ -7,12 +7,16 @@ internal enum HoldingMode : byte
     Permits,
 
     /// <summary>
-    /// Compatible with shared holders, but held by only one claim at a time. Only readers can block its upgrade.
+    /// An upgradeable read lock. It is compatible with ordinary readers, but only one session can hold it at a time.
+    /// Only those readers can delay its upgrade to a write lock.
     /// </summary>
     Upgradeable,
 }
 
-/// <summary>A claim's relationship to one resource, first as a waiter in its queue and then as a holder.</summary>
+/// <summary>
+/// The part of an acquire request (a claim) that concerns one resource. It is first a waiter in that resource's queue
+/// and then a holder of the resource.
+/// </summary>
 internal sealed class ClaimPart
 {
     public ClaimPart(Claim claim, Resource resource, HoldingMode mode, int permits = 0)
@@ -33,22 +37,34 @@ internal sealed class ClaimPart
     /// <summary>The number of permits for a semaphore, and otherwise 0.</summary>
     public int Permits { get; }
 
-    /// <summary>The lowest token that was held on the resource when this part was granted (rule 18).</summary>
+    /// <summary>The lowest token that was held on the resource when this part was granted (safety rule 18).</summary>
     public long Floor { get; set; }
 
-    /// <summary>The session's additional reentrant holds, or <see langword="null"/> if there are none.</summary>
+    /// <summary>
+    /// The additional times that the session has acquired this lock reentrantly, or <see langword="null"/> if there are
+    /// none.
+    /// </summary>
     public List<Reentry>? Reentries { get; set; }
 
-    /// <summary>Whether the original acquire's hold has ended, so that only reentrant holds keep the lock.</summary>
+    /// <summary>
+    /// Whether the session's first acquisition of the lock has been released, so that only reentrant acquisitions keep
+    /// the lock held.
+    /// </summary>
     public bool IsOwnOver { get; set; }
 
-    /// <summary>Whether the original acquire's hold no longer needs exclusive access.</summary>
+    /// <summary>
+    /// Whether the session's first acquisition of the lock has been downgraded and no longer needs exclusive access.
+    /// </summary>
     public bool IsOwnShared { get; set; }
 
-    /// <summary>The number of holds that the session has.</summary>
+    /// <summary>
+    /// The number of times that the session currently holds the lock, including reentrant acquisitions.
+    /// </summary>
     public int Holds => (IsOwnOver ? 0 : 1) + (Reentries?.Count ?? 0);
 
-    /// <summary>For an exclusive grant, whether any of its holds still needs exclusive access.</summary>
+    /// <summary>
+    /// For an exclusive lock, whether the first acquisition or any reentrant acquisition still needs exclusive access.
+    /// </summary>
     public bool IsNeededExclusive => (!IsOwnOver && !IsOwnShared) || (Reentries?.Exists(reentry => !reentry.IsShared) ?? false);
 
     /// <summary>The pending request for the holder to release, if any.</summary>
@@ -57,10 +73,11 @@ internal sealed class ClaimPart
     /// <summary>The part's node in the resource's queue or list of holders.</summary>
     public LinkedListNode<ClaimPart> Place { get; }
 
-    /// <summary>Ends one of several holds.</summary>
-    /// <param name="acquireRequestId">The request ID of the hold, or 0 for the most recent hold.</param>
+    /// <summary>Releases one acquisition of a lock that the session holds several times.</summary>
+    /// <param name="acquireRequestId">The ID of the acquire request to release, or 0 for the most recent one.</param>
     /// <param name="prefersNameless">
-    /// Whether an ID of 0 prefers a hold that has no request ID, because the other holds will be released by their IDs.
+    /// Whether an ID of 0 prefers an acquisition that has no request ID, because the other acquisitions will be
+    /// released by their IDs.
     /// </param>
     public void EndHold(long acquireRequestId, bool prefersNameless)
     {
@@ -73,7 +90,9 @@ internal sealed class ClaimPart
             Reentries!.RemoveAt(reentry < 0 ? Reentries.Count - 1 : reentry);
     }
 
-    /// <summary>Marks one hold as no longer needing exclusive access.</summary>
+    /// <summary>
+    /// Downgrades one of the session's acquisitions of this lock, so that it no longer needs exclusive access.
+    /// </summary>
     public void ShareHold(long acquireRequestId)
     {
         int reentry = FindReentry(acquireRequestId);
@@ -87,21 +106,21 @@ internal sealed class ClaimPart
         FindReentry(acquireRequestId) is >= 0 and var reentry ? !Reentries![reentry].IsShared : !IsOwnOver && !IsOwnShared;
 
     /// <summary>
-    /// Returns the index of a reentrant hold, or a negative value if the ID is unknown or belongs to the original
-    /// acquire.
+    /// Returns the position in <see cref="Reentries"/> of the acquire request with this ID, or a negative value if the
+    /// ID is unknown or belongs to the first acquisition.
     /// </summary>
     private int FindReentry(long requestId) =>
         requestId == 0 || Reentries is null ? -1 : Reentries.FindIndex(reentry => reentry.RequestId == requestId);
 }
 
-/// <summary>An additional hold on a lock that the session already holds.</summary>
-/// <param name="RequestId">The request ID of its acquire, or 0 if it had none.</param>
+/// <summary>A reentrant acquisition of a lock that the session already holds.</summary>
+/// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
 /// <param name="IsShared">
 /// Whether shared access is sufficient. Always <see langword="false"/> below feature level 9, where it is not recorded.
 /// </param>
 /// <param name="EndsUs">
-/// The log time at which the hold ends. It is 0 for an earlier feature level or client, and the hold then ends with the
-/// original hold.
+/// The log time at which this acquisition's maximum hold time ends. It is 0 for an earlier feature level or client, in
+/// which case the limit of the first acquisition applies.
 /// </param>
 internal readonly record struct Reentry(long RequestId, bool IsShared, long EndsUs = 0);
 

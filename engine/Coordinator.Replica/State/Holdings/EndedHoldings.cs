@@ -9,10 +9,12 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class EndedHoldings
 {
-    /// <summary>The approximate number of retained grants that lasted at least a second.</summary>
+    /// <summary>The approximate number of records that are retained for grants that lasted at least a second.</summary>
     public const int LongKept = 20_000;
 
-    /// <summary>The approximate number of retained shorter grants.</summary>
+    /// <summary>
+    /// The approximate number of records that are retained for grants that lasted less than a second.
+    /// </summary>
     public const int ShortKept = 5_000;
 
     private const long LongUs = 1_000_000;
@@ -59,7 +61,10 @@ internal sealed class EndedHoldings
             Short.Add(ended);
     }
 
-    /// <summary>Returns the records before a number, newest first. A number of 0 returns all records.</summary>
+    /// <summary>
+    /// Returns the records whose record number is less than <paramref name="number"/>, newest first. A number of 0
+    /// returns all records.
+    /// </summary>
     public IEnumerable<EndedHolding> Before(long number)
     {
         using IEnumerator<EndedHolding> longs = Long.NewestFirst().GetEnumerator();

@@ -8,7 +8,8 @@ namespace Coordinator.Replica.State;
 internal sealed class EndedList(int kept) : ILargeList
 {
     /// <summary>
-    /// The maximum total number of characters in names and labels. Above it, fewer records are retained.
+    /// The maximum total number of characters in the names and labels of the retained records. If this limit is
+    /// exceeded, the oldest records are evicted early.
     /// </summary>
     public const long LengthMax = 4 * 1024 * 1024;
 
@@ -21,7 +22,8 @@ internal sealed class EndedList(int kept) : ILargeList
     public int Count { get; private set; }
 
     /// <summary>
-    /// The hash of all retained records. New records are hashed on demand, so a release does not pay for hashing.
+    /// The hash of all retained records. New records are hashed only when this property is read, which keeps hashing
+    /// out of the lock release path.
     /// </summary>
     public ulong Hash
     {

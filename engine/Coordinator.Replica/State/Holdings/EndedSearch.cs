@@ -5,7 +5,10 @@ namespace Coordinator.Replica.State;
 /// <summary>Finds past holders by time or name. The history is small enough for a full scan.</summary>
 internal static class EndedSearch
 {
-    /// <summary>The maximum number of current holders in a response. A semaphore can have a million.</summary>
+    /// <summary>
+    /// The maximum number of current holders in a response. The limit is needed because a semaphore can have a million
+    /// holders.
+    /// </summary>
     private const int HeldMax = 100;
 
     public static QueryAnswer Answer(HoldingTable holdings, ListPastHoldings list, QueryAnswer answer)
@@ -32,7 +35,8 @@ internal static class EndedSearch
         && (list.Name.Length > 0 ? ended.Name == list.Name : ended.Name.StartsWith(list.Prefix, StringComparison.Ordinal));
 
     /// <summary>
-    /// Returns whether a grant overlaps the requested period. Its start can be after its end if the clock was set back.
+    /// Returns whether a grant overlaps the requested period. The grant's recorded start time can be later than its end
+    /// time if the wall clock was set back.
     /// </summary>
     private static bool WasThere(PastHolding one, ListPastHoldings list)
     {

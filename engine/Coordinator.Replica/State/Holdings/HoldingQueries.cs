@@ -129,7 +129,8 @@ internal static class HoldingQueries
     };
 
     /// <summary>
-    /// Returns a session's grants in sorted order, because the order of the list is not part of the replicated state.
+    /// Returns a session's grants, sorted by kind, name and log index. They must be sorted because the order of the
+    /// session's own list can differ between replicas.
     /// </summary>
     public static List<SessionHolding> HeldBy(Session session)
     {
@@ -213,7 +214,10 @@ internal static class HoldingQueries
         Value = part.Claim.Value,
     };
 
-    /// <summary>Returns the remaining time, which is 0 for an overdue item that no entry has ended yet.</summary>
+    /// <summary>
+    /// Returns the time until a deadline, or -1 if there is no deadline. Returns 0 if the deadline has passed but no
+    /// log entry has processed the expiration yet.
+    /// </summary>
     private static long RemainingUs(long dueUs, long nowUs) =>
         dueUs == long.MaxValue ? CommandRules.UnboundedWait : Math.Max(0, dueUs - nowUs);
 }

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds held or awaited resources of any kind. A query examines a bounded number of items regardless of the state's
-/// size or the number of matches, because it blocks the replica.
+/// Searches for resources of any kind that have holders or waiters. One query examines a limited number of resources,
+/// holders and waiters, because the replica processes nothing else while the query runs.
 /// </summary>
 internal static class HoldingSearch
 {

@@ -2,7 +2,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Handles acquires, which are either granted immediately or queued.</summary>
+/// <summary>
+/// The part of the table that handles acquire requests. Each request is granted immediately, queued or rejected.
+/// </summary>
 internal sealed partial class HoldingTable
 {
     public OperationResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
@@ -19,7 +21,8 @@ internal sealed partial class HoldingTable
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
                 return OperationResult.Refused(ErrorCode.LimitMismatch);
         }
-        // An upgrade replaces the shared grant, so it does not count as another one.
+        // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
+        // per session.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
             return OperationResult.Refused(ErrorCode.TooManyHoldings);
@@ -29,7 +32,8 @@ internal sealed partial class HoldingTable
             AskForKept(claim, context);
         if (!isFree && LineRefusal(claim, acquire, context) is { } refused)
             return refused;
-        // A minimum hold time leaves a delay that outlives the session, so the number of such delays is limited.
+        // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
+        // cover such blocked locks, so limit their total number.
         if (claim.AtLeastUs > 0 && KeptOutCount >= KeptOutMax)
             return OperationResult.Refused(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
@@ -71,7 +75,8 @@ internal sealed partial class HoldingTable
         return claim;
     }
 
-    // A new resource is added to the table only after the acquire is known to succeed or wait.
+    // If the resource does not exist yet, create it but do not add it to the table. It is added only when the acquire
+    // request is granted or queued.
     private ClaimPart MakePart(Claim claim, HoldingKind kind, string name, bool isShared, int permits) => new(
         claim,
         Find(kind, name) ?? new Resource(kind, name),
@@ -99,8 +104,9 @@ internal sealed partial class HoldingTable
             bool isEnough = held.Mode == HoldingMode.Exclusive || part.Mode == HoldingMode.Shared;
             return acquire.Reentrant && isEnough ? Reenter(held, acquire, requestId, context) : AlreadyHeld(held);
         }
-        // Reject a second wait like a second grant, because it could be granted only after the session itself released
-        // the lock. A retry of the waiting request was already recognized by its ID.
+        // Reject the request if the session is already waiting for this lock, because a second request could be granted
+        // only after the session itself released the lock. This is not a retry of the waiting request, which would have
+        // been recognized by its request ID.
         return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Refused(ErrorCode.LockAlreadyHeld) : null;
     }
 
@@ -109,12 +115,14 @@ internal sealed partial class HoldingTable
         if (held.Holds >= settings.ReentriesPerHolding)
             return OperationResult.Refused(ErrorCode.TooManyReentries);
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
-        // Earlier clients assume that all holds end with the first one, so they must not get an end time of their own.
+        // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
+        // maximum hold time of the first acquisition applies to all of them.
         long endsUs = context.Level >= FeatureLevels.HoldTimesApart && acquire.OwnEnd ? EndOfHold(acquire.MaxHoldUs, context.LogTimeUs) : 0;
         (held.Reentries ??= []).Add(new Reentry(requestId, isApart && acquire.Shared, endsUs));
         SetEnd(held.Claim);
         size.Count(held.Claim);
-        // If the holder dies, it is unknown which hold was active, so use the longest delay.
+        // Use the longest lock delay of all reentrant acquisitions. If the holder dies, there is no way to know which
+        // of them was in use.
         if (isApart)
             held.Claim.LockDelayUs = Math.Max(held.Claim.LockDelayUs, acquire.LockDelayUs);
         return Entered(held, requestId);
@@ -123,8 +131,13 @@ internal sealed partial class HoldingTable
     private static OperationResult Entered(ClaimPart held, long requestId) =>
         AsItIs(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
-    /// <summary>Adds the fields that are reported for a reentrant acquire but are not stored.</summary>
-    /// <param name="entered">The reentered part, or <see langword="null"/> if the hold has ended.</param>
+    /// <summary>
+    /// Adds the fields that the response to a reentrant acquire request contains but that are not stored with its
+    /// result.
+    /// </summary>
+    /// <param name="entered">
+    /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
+    /// </param>
     public static OperationResult AsItIs(OperationResult result, ClaimPart? entered, long requestId) => result with
     {
         HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
@@ -155,11 +168,14 @@ internal sealed partial class HoldingTable
         ? part.Resource.HasRoomFor(part)
         : part.Resource.Delay is null;
 
-    /// <summary>Returns the reason why a claim cannot be queued, or <see langword="null"/> if it can.</summary>
+    /// <summary>
+    /// Returns the reason why an acquire request cannot join the wait queue, or <see langword="null"/> if it can.
+    /// </summary>
     private OperationResult? LineRefusal(Claim claim, AcquireLock acquire, in ApplyContext context)
     {
-        // A job run never waits. A session that caches the lock has been asked to release it, so the next attempt
-        // succeeds.
+        // A request with a wait time of zero normally fails here. The exception is a lock that another session only
+        // keeps cached, for which the request waits briefly. A job run does not wait even then. The other session has
+        // been asked to release the lock, so the next attempt succeeds.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsKept(claim, context)))
             return NotGranted;
         foreach (ClaimPart part in claim.Parts)
@@ -178,13 +194,15 @@ internal sealed partial class HoldingTable
             return OperationResult.Refused(ErrorCode.LockNotHeld);
         if (held.Mode == HoldingMode.Exclusive)
             return AlreadyHeld(held);
-        // The upgradeable holder and another reader that upgrades would each wait for the other to release.
+        // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
+        // would otherwise wait for each other to release.
         return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
             ? OperationResult.Refused(ErrorCode.UpgradeInProgress)
             : null;
     }
 
-    // Replaces the shared grant with the exclusive one, which has a new token (rule 18) and the same number of holds.
+    // Replaces the session's read lock with the write lock that it upgraded to. The write lock has a new fencing token
+    // (safety rule 18) and keeps the reentrancy count.
     private void ReplaceUpgraded(Claim upgrade, in ApplyContext context)
     {
         ClaimPart part = upgrade.Parts[0];
@@ -203,8 +221,9 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Moves the shared grant's holds to the upgrade. The upgraded hold becomes the upgrade's own hold, and the others
-    /// stay shared.
+    /// Moves the session's acquisitions of a read lock to the write lock that replaces it. The acquisition that was
+    /// upgraded becomes the write lock's first acquisition. The other acquisitions remain marked as needing only shared
+    /// access.
     /// </summary>
     private static void TakeOver(ClaimPart shared, ClaimPart upgraded, in ApplyContext context)
     {

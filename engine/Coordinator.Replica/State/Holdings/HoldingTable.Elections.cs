@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Handles the operations of an election's leader, which can publish a value and hand over to a successor.
+/// The part of the table that lets an election's leader publish a value or hand leadership over to a successor.
 /// </summary>
 internal sealed partial class HoldingTable
 {
@@ -18,8 +18,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Resigns the leader and grants leadership to the chosen candidate in the same entry, regardless of its queue
-    /// position.
+    /// Ends the current leader's leadership and grants it to the chosen candidate in the same log entry, regardless of
+    /// that candidate's position in the queue.
     /// </summary>
     public OperationResult HandOver(Session session, HandOver handOver, in ApplyContext context)
     {

@@ -65,12 +65,14 @@ internal sealed partial class HoldingTable
         TakeOut(part);
         if (!isFreeAtOnce)
             KeepForLeastHold(part, context);
-        // The lock was downgraded before its minimum hold time ended, which left a delay.
+        // If the lock was downgraded before its minimum hold time ended, a delay is still blocking it. End that delay,
+        // because the lock must become free immediately.
         else if (IsBeforeLeastEnd(claim, context) && part.Resource.Delay is { } delay)
             EndDelay(delay);
         Touch(part.Resource);
         NoteElection(part.Resource);
-        // A pending upgrade has nothing left to upgrade, so it loses its place at the head of the queue.
+        // If the session was waiting to upgrade this read lock, fail that upgrade request, because the session no
+        // longer holds the read lock.
         if (part.Mode is HoldingMode.Shared or HoldingMode.Upgradeable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
@@ -80,7 +82,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Blocks other claims until the minimum hold time ends, after the holder has released or downgraded the lock.
+    /// Blocks other requests for a lock until its minimum hold time ends. Called when the holder releases or downgrades
+    /// the lock.
     /// </summary>
     private void KeepForLeastHold(ClaimPart part, in ApplyContext context)
     {

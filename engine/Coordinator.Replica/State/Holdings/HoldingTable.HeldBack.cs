@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Implements the grace period after a restore. Nothing is granted until all former holders must have detected their
-/// loss (rule 19). Waiting requests keep their places, and requests that do not wait get a specific error.
+/// The part of the table that implements the grace period after a restore. Nothing is granted until all former holders
+/// must have detected that they lost their locks (safety rule 19). Waiting requests keep their places, and requests
+/// that do not wait fail with <c>GrantsHeldBack</c>.
 /// </summary>
 internal sealed partial class HoldingTable
 {
@@ -23,7 +24,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Ends the grace period early. Jobs, which resume some time after the grace period, also resume earlier.
+    /// Ends the grace period after a restore early. Job deadlines that were based on the original end of the grace
+    /// period move earlier too.
     /// </summary>
     public OperationResult EndHoldBack(in ApplyContext context)
     {
@@ -48,6 +50,7 @@ internal sealed partial class HoldingTable
 }
 
 /// <summary>
-/// The deadline of the grace period. Its order relative to other items with the same deadline does not matter.
+/// The deadline at which the grace period after a restore ends. Its order relative to other objects with the same
+/// deadline does not matter.
 /// </summary>
 internal sealed class HeldBack() : DueItem(id: 0);

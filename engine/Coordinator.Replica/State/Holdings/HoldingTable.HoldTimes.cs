@@ -1,8 +1,9 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Implements maximum hold times. A session with several holds on one name keeps the lock until the last hold ends.
-/// Below feature level 10, all holds end with the first one.
+/// The part of the table that implements maximum hold times. A session that has acquired a lock several times
+/// reentrantly keeps it until the last of those acquisitions expires. Below feature level 10, all of them expire with
+/// the first one.
 /// </summary>
 internal sealed partial class HoldingTable
 {
@@ -10,7 +11,8 @@ internal sealed partial class HoldingTable
         maxHoldUs > 0 ? ApplyContext.After(sinceUs, maxHoldUs) : long.MaxValue;
 
     /// <summary>
-    /// Returns the log time at which one acquire's hold ends, regardless of the session's other holds.
+    /// Returns the log time at which the maximum hold time of one acquire request ends, regardless of the session's
+    /// other reentrant acquisitions of the lock.
     /// </summary>
     public static long EndOfHold(ClaimPart part, long acquireRequestId) =>
         part.Reentries?.Find(reentry => reentry.RequestId == acquireRequestId) is { EndsUs: not 0 } entered ? entered.EndsUs : EndOfOwn(part.Claim);
@@ -34,7 +36,7 @@ internal sealed partial class HoldingTable
         return first;
     }
 
-    /// <summary>Updates a claim's deadline after one of its holds began or ended.</summary>
+    /// <summary>Recomputes when a granted lock expires, after a reentrant acquisition was added or released.</summary>
     private void SetEnd(Claim claim)
     {
         long endUs = EndOf(claim);
@@ -47,8 +49,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Returns whether no live hold remains after one hold ended. The other holds may have expired already and been
-    /// kept only because of that hold.
+    /// Returns whether a lock must end after one of its reentrant acquisitions was released. This is the case if no
+    /// acquisitions remain, or if all remaining ones have already passed their maximum hold time.
     /// </summary>
     private bool IsLeftByAll(ClaimPart part, in ApplyContext context)
     {

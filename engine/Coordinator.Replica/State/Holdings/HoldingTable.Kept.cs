@@ -2,15 +2,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Implements cached locks, which a session can keep while it does not use them.</summary>
+/// <summary>
+/// The part of the table that implements cached locks, which a session can keep while it does not use them.
+/// </summary>
 /// <remarks>
-/// Another session's acquire asks the holder to release the lock, and a try-acquire waits briefly for that. The
-/// try-acquire fails only if the lock is in use or its holder is unresponsive.
+/// When another session requests a cached lock, the holder is asked to release it. Even a request with a wait time of
+/// zero waits briefly for that release, so it fails only if the lock is in use or its holder is unresponsive.
 /// </remarks>
 internal sealed partial class HoldingTable
 {
     /// <summary>
-    /// How long a try-acquire waits for a cached lock, in log time. It allows for one round trip to the holder.
+    /// The time for which a request with a wait time of zero waits for another session to release a cached lock, in
+    /// microseconds of log time. It allows for one round trip to the holder.
     /// </summary>
     private const long KeptAnswerUs = 500_000;
 
@@ -29,8 +32,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Returns whether a claim is blocked only by cached locks whose release was just requested. If so, the claim waits
-    /// until that request times out.
+    /// Returns whether an acquire request is blocked only by cached locks whose holders were just asked to release
+    /// them. If so, sets the request's deadline to the time by which those holders should have responded.
     /// </summary>
     private bool AwaitsKept(Claim claim, in ApplyContext context)
     {

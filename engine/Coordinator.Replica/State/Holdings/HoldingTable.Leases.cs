@@ -83,7 +83,10 @@ internal sealed partial class HoldingTable
     /// <summary>Returns the latest log time at which a live lease was renewed, or 0 if there is none.</summary>
     public long LastRenewedUs() => due.Items.OfType<Claim>().Max(claim => claim.DueUs - claim.Lease?.TtlUs) ?? 0;
 
-    /// <summary>Returns the result that an individual renewal of a live lease would have had.</summary>
+    /// <summary>
+    /// Returns the result for a lease renewal that was combined into a keep-alive batch. It is the same result that a
+    /// separate renewal command would have had.
+    /// </summary>
     public CommandResult ResultOfKeptAlive(RenewLease renew) => Told(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
 
     public Claim? FindLease(string name, long leaseId) =>
@@ -98,7 +101,8 @@ internal sealed partial class HoldingTable
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
-        // A keep-alive entry without a timestamp may already have extended the lease further.
+        // Never move the lease's deadline earlier. A keep-alive batch may already have extended it further, because
+        // such an entry does not advance log time.
         due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
         return Told(lease, outcome);
     }

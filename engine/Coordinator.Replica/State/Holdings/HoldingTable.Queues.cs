@@ -3,11 +3,13 @@ namespace Coordinator.Replica.State;
 /// <summary>Manages the wait queues and decides which waiter is granted next.</summary>
 internal sealed partial class HoldingTable
 {
-    // Waiters that might be able to pass a reservation in the current entry, oldest first. Empty between entries.
+    // The waiting requests that might be allowed to overtake a request for several resources while the current log
+    // entry is applied, oldest first. The set is empty between entries.
     private readonly SortedSet<Claim> _passing = new(Comparer<Claim>.Create((x, y) => x.Id.CompareTo(y.Id)));
 
     /// <summary>
-    /// Grants the resources that became free, first to the heads of the queues and then to waiters that can pass.
+    /// Grants the resources that became free. The first request in each queue is served first. Then the requests that
+    /// are allowed to overtake a waiting request for several resources are served.
     /// </summary>
     public void Serve(in ApplyContext context)
     {
@@ -46,7 +48,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Returns whether the waiters ahead of the part, which need not be queued yet, let it pass (rule 20).
+    /// Returns whether a request is allowed to overtake all waiters that are ahead of it for one resource (safety rule
+    /// 20). If the request is not queued yet, all current waiters are ahead of it.
     /// </summary>
     private static bool PassesQueue(ClaimPart part, in ApplyContext context)
     {
@@ -54,7 +57,8 @@ internal sealed partial class HoldingTable
         {
             if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
                 return false;
-            // The rest of the queue waits behind this claim, and therefore for the session too.
+            // The waiter ahead is already blocked by the requesting session, and so is the rest of the queue behind it.
+            // The session can therefore overtake all of them.
             if (reservation.IsBehind(part.Claim.Session!))
                 return true;
             if (reservation.IsInForce(context))
@@ -68,8 +72,9 @@ internal sealed partial class HoldingTable
         due.Remove(reservation);
         reservation.Yield(context);
         Schedule(reservation);
-        // Touching a resource can change the order of this entry's grants. The state hash covers that order, and
-        // replicas of earlier builds do not yield.
+        // Below this feature level, do not mark the resources for serving. Doing so could change the order of this
+        // entry's grants, which the state hash covers, and replicas that run an earlier version would compute a
+        // different hash.
         if (context.Level < FeatureLevels.YieldingReservations)
             return;
         foreach (ClaimPart part in reservation.Claim.Parts)
@@ -82,7 +87,7 @@ internal sealed partial class HoldingTable
             due.Add(reservation);
     }
 
-    // A claim can be granted if it is first in all of its queues and every resource has room (rule 20).
+    // A claim can be granted if it is first in all of its queues and every resource has room (safety rule 20).
     private bool CanBeGranted(Claim claim)
     {
         if (_heldBack is not null)
@@ -99,7 +104,8 @@ internal sealed partial class HoldingTable
     {
         WaitingCount++;
         size.Count(claim);
-        // Yields are scheduled at every feature level, so that raising the level needs no step of its own.
+        // A request for several resources periodically lets other requests overtake it. Schedule this at every feature
+        // level, even where it has no effect, so that a feature level upgrade does not have to update waiting requests.
         if (claim.Parts.Count > 1)
         {
             claim.Reservation = new Reservation(claim, nowUs);

@@ -5,11 +5,11 @@ namespace Coordinator.Replica.State;
 /// <summary>Handles releases, cancellations, downgrades, forced releases and release requests.</summary>
 internal sealed partial class HoldingTable
 {
-    /// <summary>Returns whether a session's request table can store another result.</summary>
+    /// <summary>Returns whether a session's request table has room for the result of another command.</summary>
     /// <remarks>
-    /// A client with a full table must still be able to release its grants. Releases and downgrades therefore have a
-    /// separate count. Beyond that limit, they are accepted only if they end something, which is bounded by the number
-    /// of holds.
+    /// A client with a full table must still be able to release its locks. Releases and downgrades are therefore
+    /// counted separately. If that count is also at the limit, they are accepted only if they actually release or
+    /// downgrade a lock, so their number is bounded by the locks that the session holds.
     /// </remarks>
     public bool HasRoomFor(Command command, Fingerprint fingerprint, Session session, in ApplyContext context)
     {
@@ -75,7 +75,9 @@ internal sealed partial class HoldingTable
         return OperationResult.Done(held.Claim.Token);
     }
 
-    /// <summary>Ends a waiting upgrade whose hold has ended, because there is nothing left to upgrade.</summary>
+    /// <summary>
+    /// Fails a waiting upgrade request if the read lock acquisition that it would upgrade has been released.
+    /// </summary>
     private void EndUpgradeOf(ClaimPart held, long acquireRequestId, in ApplyContext context)
     {
         if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
@@ -86,14 +88,15 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Downgrades a lock after one of its holds ended or was downgraded, unless another hold of the session still needs
-    /// exclusive access.
+    /// Downgrades a lock to shared after one of its reentrant acquisitions was released or downgraded, unless another
+    /// acquisition by the session still needs exclusive access.
     /// </summary>
     private void ShareUnlessNeeded(ClaimPart held, in ApplyContext context)
     {
         if (context.Level < FeatureLevels.HoldsApart || held.Resource.Kind != HoldingKind.Lock)
             return;
-        // Only the original hold has the right to upgrade.
+        // Only the first acquisition of an upgradeable lock has the right to upgrade. When it is released, the
+        // remaining reentrant acquisitions hold an ordinary read lock.
         bool hasLostRight = held is { Mode: HoldingMode.Upgradeable, IsOwnOver: true };
         if (hasLostRight)
             held.Resource.Upgradeable = null;
@@ -113,10 +116,10 @@ internal sealed partial class HoldingTable
         Touch(held.Resource);
     }
 
-    /// <summary>Cancels a waiting acquire, or reports that it was already granted (rule 16).</summary>
+    /// <summary>Cancels a waiting acquire request, or reports that it was already granted (safety rule 16).</summary>
     /// <remarks>
-    /// The outcome is stored as the acquire's result. A retried cancellation therefore gets the same result without a
-    /// slot of its own, and a session with a full request table can still cancel.
+    /// The outcome is stored as the result of the acquire request. A retried cancellation therefore gets the same
+    /// result, and a session can cancel even if its request table is full.
     /// </remarks>
     public OperationResult Cancel(Session session, CancelWait cancel, in ApplyContext context)
     {
@@ -124,7 +127,8 @@ internal sealed partial class HoldingTable
         Claim? claim = byRequest
             ? session.FindClaimByRequest(cancel.RequestId)
             : session.FindClaimByEntry(cancel.EntryIndex);
-        // If the claim's own hold has ended, only other reentrant holds keep it alive.
+        // Treat the request as no longer existing if its own acquisition has been released and only later reentrant
+        // acquisitions still hold the lock.
         if (claim is null || claim.Parts.TrueForAll(part => part.IsOwnOver))
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
         if (!claim.IsHolding)
@@ -137,7 +141,8 @@ internal sealed partial class HoldingTable
         OperationResult givenBack = OperationResult.Cancelled(claim.Token);
         if (context.Level >= FeatureLevels.HoldsApart)
             givenBack = givenBack with { Holds = GiveBack(claim, context) };
-        // Undo only the upgrade. The caller is informed that it was canceled, and still holds the shared lock.
+        // The canceled request is an upgrade that was already granted. Undo only the upgrade, so that the caller still
+        // holds its read lock.
         else if (claim.IsUpgrade)
             MakeShared(claim.Parts[0], context);
         else
@@ -147,7 +152,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Returns the result as of the grant, because one of the claim's resources may have been taken away since.
+    /// Returns the result that the request had when it was granted. The current state may differ, because one of the
+    /// request's resources may have been revoked since.
     /// </summary>
     private static OperationResult GrantedThen(Claim claim, in ApplyContext context) =>
         context.Level >= FeatureLevels.HoldsApart && claim.Session!.Requests.TryGet(claim.RequestId, out StoredRequest stored)
@@ -155,8 +161,11 @@ internal sealed partial class HoldingTable
             ? stored.Result with { IsKept = claim.IsKept }
             : Granted(claim);
 
-    /// <summary>Releases the acquire's own holds and keeps the session's other reentrant holds.</summary>
-    /// <returns>The number of holds that remain on the first resource.</returns>
+    /// <summary>
+    /// Releases the resources that a canceled acquire request was granted. The session's other reentrant acquisitions
+    /// of those resources are kept.
+    /// </summary>
+    /// <returns>The number of acquisitions that remain on the first resource.</returns>
     private int GiveBack(Claim claim, in ApplyContext context)
     {
         if (claim.IsUpgrade)
@@ -200,7 +209,8 @@ internal sealed partial class HoldingTable
         return OperationResult.Done();
     }
 
-    /// <param name="claim">The released claim, or <see langword="null"/> if only a lock delay was ended.</param>
+    /// <summary>Creates the audit record for a forced release.</summary>
+    /// <param name="claim">The released grant, or <see langword="null"/> if only a lock delay was ended.</param>
     private static ForcedReleaseRecord RecordOf(ForceRelease force, Claim? claim, string caller, in ApplyContext context) => new()
     {
         EntryIndex = context.Index,
@@ -251,9 +261,13 @@ internal sealed partial class HoldingTable
         Find(kind, name) is { } resource && session.FirstHoldingOf(resource) is { } held && held.Claim.IsKnownBy(token) ? held : null;
 
     /// <summary>
-    /// Finds the semaphore grant of the specified acquire, or else the oldest matching grant. Matching grants with the
-    /// same permit count are interchangeable, and two grants from one entry even share a token.
+    /// Finds the semaphore grant that the specified acquire request received, or else the session's oldest grant that
+    /// matches the release request.
     /// </summary>
+    /// <remarks>
+    /// Matching grants with the same permit count are interchangeable. The fencing token alone is not sufficient,
+    /// because grants from the same log entry share a token.
+    /// </remarks>
     private ClaimPart? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
     {
         isAmbiguous = false;
@@ -300,8 +314,9 @@ internal sealed partial class HoldingTable
                 ? OperationResult.Refused(ErrorCode.RequestMismatch)
                 : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
-        // The cancellation overtook its acquire. The acquire must not be executed when it arrives, or its caller would
-        // hold a lock that it believes is canceled and never releases (rule 16).
+        // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
+        // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
+        // canceled, and would never release it (safety rule 16).
         if (!HasRoom(requests, context))
             return OperationResult.Refused(ErrorCode.TooManyOpenRequests);
         requests.Add(new StoredRequest(cancel.RequestId, Fingerprint.AnyAcquire, OperationResult.Cancelled(), WaitIndex: 0));

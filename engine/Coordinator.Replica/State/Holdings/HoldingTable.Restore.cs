@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Restores the table from a snapshot, first the resources and then the claims in log order.</summary>
+/// <summary>
+/// The part of the table that restores it from a snapshot. The resources are restored first, and then the granted and
+/// waiting requests.
+/// </summary>
 internal sealed partial class HoldingTable
 {
     /// <summary>Returns all claims in log order.</summary>
@@ -24,14 +27,15 @@ internal sealed partial class HoldingTable
     public void Restore(Resource resource, long delayUntilUs)
     {
         Remember(resource);
-        // The entry index only breaks ties between items with the same deadline, which has no effect here.
+        // The original entry index of the delay is not needed. It only orders delays that have the same deadline, and
+        // their order does not matter.
         if (delayUntilUs != 0)
             Delay(resource, delayUntilUs, entryIndex: 0);
     }
 
     /// <summary>
-    /// Copies the history from the group that this one is restored from. The grants that were held in that group are
-    /// recorded as ended.
+    /// Copies the history of ended grants from a backup that is being restored. The grants that were still held in the
+    /// backup are recorded as ended.
     /// </summary>
     public void TakeEnded(HoldingTable saved, long unixMs, long logTimeUs)
     {
@@ -54,8 +58,8 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Returns whether the first waiter of a resource could be granted. No valid state has such a waiter between
-    /// entries.
+    /// Returns whether the first waiter of a resource could be granted now. This is a consistency check, because a
+    /// valid state never has such a waiter between log entries.
     /// </summary>
     public bool HasOverlooked(Resource resource) =>
         resource.Queue.First is { } first && CanBeGranted(first.Value.Claim);

@@ -2,20 +2,20 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>All grants and waits of the group's locks, semaphores, elections and leases.</summary>
+/// <summary>All grants and waiting requests of the group's locks, semaphores, elections and leases.</summary>
 /// <remarks>
-/// <para>Holders are always compatible, and only live sessions hold or wait. Queues are in log order, except that an
-/// upgrade is first. One entry grants either all of a claim's resources or none, and an entry that grants a resource
-/// exclusively makes no other grant of it.</para>
-/// <para>Queues are served once per entry, after expirations and after the command (rules 10 and 17). Serving them
-/// between those steps would let one entry grant, release and regrant a lock, which would give two exclusive grants the
-/// same token (rule 18).</para>
+/// <para>The holders of a resource are always compatible with each other, and only live sessions hold or wait. Queues
+/// are in log order, except that an upgrade is first. A request for several resources gets all of them in one log
+/// entry. An entry that grants a resource exclusively makes no other grant of that resource.</para>
+/// <para>Queues are served once per entry, after both the expirations and the command (safety rules 10 and 17). Serving
+/// them between those steps would let one entry grant, release and regrant a lock, which would give two exclusive
+/// grants the same fencing token (safety rule 18).</para>
 /// </remarks>
 internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, QuotaLedger quotas, StateSize size, JobTable jobs)
 {
     /// <summary>
-    /// The maximum number of resources with an active delay. At the limit, acquires with a minimum hold time are
-    /// rejected.
+    /// The maximum number of resources that can be blocked by a lock delay or a minimum hold time. At this limit,
+    /// acquire requests with a minimum hold time are rejected.
     /// </summary>
     public const int KeptOutMax = 100_000;
 
@@ -34,14 +34,18 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     /// <summary>The number of waiting requests.</summary>
     public int WaitingCount { get; private set; }
 
-    /// <summary>The number of resources with an active delay. Most of them have no holder.</summary>
+    /// <summary>
+    /// The number of resources that are blocked by a lock delay or a minimum hold time. Most of them have no holder.
+    /// </summary>
     public int KeptOutCount { get; private set; }
 
     public SortedBlocks<string, Resource, OrdinalOrder> Of(HoldingKind kind) => _byKind[(int)kind];
 
     public Resource? Find(HoldingKind kind, string name) => Of(kind).TryGet(name, out Resource? resource) ? resource : null;
 
-    /// <summary>Ends a wait without a grant.</summary>
+    /// <summary>
+    /// Removes a waiting request from its queues and completes it with <paramref name="result"/>, without granting it.
+    /// </summary>
     public void EndWait(Claim claim, OperationResult result, in ApplyContext context)
     {
         Dequeue(claim);
@@ -135,7 +139,9 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
             due.Add(claim);
     }
 
-    // One entry can grant a claim after a later claim that passed it. Holders keep the order that a snapshot restores.
+    // Inserts the holder in order of fencing token and then of request index, which is the order that loading a
+    // snapshot produces. Appending is not sufficient, because one log entry can grant a later request before an earlier
+    // one.
     private static void AddHolder(ClaimPart part)
     {
         LinkedListNode<ClaimPart>? previous = part.Resource.Holders.Last;

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Summarizes the waits that an operator should examine.</summary>
+/// <summary>Summarizes the long-waiting acquire requests that may need an operator's attention.</summary>
 /// <param name="Deadlocked">The number of sessions that have been waiting for each other for at least a minute.</param>
 /// <param name="LongestUs">
 /// The duration of the longest wait. Elections are excluded, because a candidate can wait indefinitely.
@@ -12,9 +12,9 @@ namespace Coordinator.Replica.State;
 public readonly record struct LongWaits(int Deadlocked, long LongestUs)
 {
     /// <summary>
-    /// The minimum age of a wait for it to count as deadlocked. Younger cycles often resolve, because a concurrent
-    /// client can release one lock while it waits for another. <see cref="WaitGraph"/> rejects cycles that are certain
-    /// from the start.
+    /// The minimum age of a wait for it to count as deadlocked. A newer cycle of waiting sessions often resolves
+    /// itself, because a concurrent client can release one lock while it waits for another. Requests that would
+    /// certainly deadlock are rejected up front by <see cref="WaitGraph"/>.
     /// </summary>
     private const long SettledUs = 60_000_000;
 
@@ -28,7 +28,8 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         {
             for (LinkedListNode<Claim>? wait = session.Waits.First; wait is not null; wait = wait.Next)
             {
-                // Candidates wait for as long as another session leads, and continue to work in the meantime.
+                // Skip election candidates. They wait for as long as another session leads, and continue other work in
+                // the meantime.
                 if (wait.Value.Parts[0].Resource.Kind == HoldingKind.Election)
                     continue;
                 long waitedUs = nowUs - wait.Value.SinceUs;
@@ -39,7 +40,8 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
                 {
                     var demand = new Demand(part.Resource, part.Mode, part.Permits, session.FirstHoldingOf(part.Resource) is null ? null : session);
                     edges.Add((session, demand));
-                    // Waiters with the same demand on a resource wait for the same holders.
+                    // Waiters that request the same resource in the same mode wait for the same holders, so add the
+                    // edges to those holders only once.
                     if (demands.Add(demand))
                         edges.AddRange(HoldersFor(part, demand, nowUs).Select(holder => ((object)demand, (object)holder)));
                 }
@@ -52,7 +54,10 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         .Where(holder => nowUs - holder.Claim.SinceUs >= SettledUs)
         .Select(holder => holder.Claim.Session).OfType<Session>().Where(session => session != demand.Own);
 
-    /// <summary>Returns the nodes that remain after all dead ends are pruned in both directions.</summary>
+    /// <summary>
+    /// Returns the nodes of the wait graph that lie on a cycle or between cycles. It repeatedly removes the nodes
+    /// without outgoing edges, and then those without incoming edges.
+    /// </summary>
     private static HashSet<object> InCircles(List<(object From, object To)> edges)
     {
         HashSet<object> endless = Endless(edges);
@@ -75,7 +80,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         return [.. open.Keys];
     }
 
-    /// <summary>A waiter's demand on a resource.</summary>
+    /// <summary>A node in the wait graph that represents all waiters that request a resource in the same way.</summary>
     /// <param name="Own">
     /// The waiting session if it also holds the resource, as an upgrading reader does, and otherwise
     /// <see langword="null"/>. A session does not wait for itself.

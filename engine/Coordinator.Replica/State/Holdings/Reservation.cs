@@ -2,13 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>
-/// Decides which requests can pass a claim that waits for several resources (rule 20). <see cref="DueItem.DueUs"/> is
-/// the time of the next yield. That time follows from the claim and the log time, so snapshots do not store it.
-/// </summary>
+/// <summary>Decides which requests can overtake a request that waits for several resources (safety rule 20).</summary>
+/// <remarks>
+/// The waiting request reserves its resources, but periodically yields, which lets other requests overtake it for one
+/// log entry. <see cref="DueItem.DueUs"/> is the time of the next yield. That time can be computed from the request and
+/// the log time, so snapshots do not store it.
+/// </remarks>
 internal sealed class Reservation : DueItem
 {
-    // The index of the last entry in which the claim yielded.
+    // The index of the last log entry in which the waiting request let other requests overtake it.
     private long _yieldIndex;
 
     public Reservation(Claim claim, long nowUs)
@@ -20,7 +22,10 @@ internal sealed class Reservation : DueItem
 
     public Claim Claim { get; }
 
-    /// <summary>Lets other requests pass the claim for the rest of the current entry.</summary>
+    /// <summary>
+    /// Lets other requests overtake the waiting request for the rest of the current log entry, and schedules the next
+    /// time at which it does so.
+    /// </summary>
     public void Yield(in ApplyContext context)
     {
         _yieldIndex = context.Index;
@@ -31,10 +36,12 @@ internal sealed class Reservation : DueItem
         context.LogTimeUs - Claim.SinceUs >= ReservationRules.DelayUs && _yieldIndex != context.Index;
 
     /// <summary>
-    /// Returns whether the session holds or waits for one of the claim's resources through an earlier request.
+    /// Returns whether this waiting request is blocked by <paramref name="session"/>. That is the case if the session
+    /// holds or waits for one of the same resources through an earlier request.
     /// </summary>
     /// <remarks>
-    /// Later requests do not count. Otherwise, a session whose tasks overlap could pass the claim forever.
+    /// The session's later requests do not count. Otherwise, a session whose tasks overlap could overtake this request
+    /// forever.
     /// </remarks>
     public bool IsBehind(Session session)
     {
@@ -46,6 +53,6 @@ internal sealed class Reservation : DueItem
         return session.Waits.TakeWhile(IsEarlier).Any(wait => wait.Parts.Exists(part => Claim.Parts.Exists(own => own.Resource == part.Resource)));
     }
 
-    // An upgrade continues the shared lock that it replaced.
+    // An upgraded lock counts as being as old as the read lock that it replaced.
     private bool IsEarlier(Claim other) => (other.UpgradedFrom != 0 ? Math.Min(other.UpgradedFrom, other.Id) : other.Id) < Claim.Id;
 }

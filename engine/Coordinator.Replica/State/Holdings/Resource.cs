@@ -2,11 +2,12 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>A named resource that is held, awaited or blocked by a lock delay.</summary>
+/// <summary>A lock, semaphore, election or lease that has holders or waiters, or is blocked by a lock delay.</summary>
 /// <remarks>
-/// Between entries, at least one of those three applies, and the first waiter cannot be granted. The holders are
-/// ordered by token and are compatible: one exclusive holder, shared holders of which at most one is upgradeable, or
-/// permits within the limit. An unused resource is removed. Its tokens still increase, because they are log indexes.
+/// A resource with none of these is removed. Its fencing tokens still increase when it is used again, because tokens
+/// are log indexes. Between log entries, the first waiter is never grantable. The holders are ordered by token and are
+/// always compatible. They are one exclusive holder, shared holders of which at most one is upgradeable, or semaphore
+/// holders within the permit limit.
 /// </remarks>
 internal sealed class Resource(HoldingKind kind, string name)
 {
@@ -29,7 +30,8 @@ internal sealed class Resource(HoldingKind kind, string name)
     public int PermitsHeld { get; set; }
 
     /// <summary>
-    /// The holder that has the right to upgrade, or <see langword="null"/> if any shared holder can try.
+    /// The holder of the upgradeable read lock, which is the only holder that can upgrade. If this is
+    /// <see langword="null"/>, any reader can try to upgrade.
     /// </summary>
     public ClaimPart? Upgradeable { get; set; }
 
@@ -43,7 +45,10 @@ internal sealed class Resource(HoldingKind kind, string name)
 
     public bool IsForgettable => IsIdle && Delay is null;
 
-    /// <summary>Returns whether a part could be granted if it were first in the queue.</summary>
+    /// <summary>
+    /// Returns whether the current holders and any lock delay allow this resource to be granted to a request. The queue
+    /// order is not considered.
+    /// </summary>
     public bool HasRoomFor(ClaimPart part)
     {
         if (Delay is not null)
@@ -61,14 +66,16 @@ internal sealed class Resource(HoldingKind kind, string name)
 
 /// <summary>
 /// Blocks a resource for some time after its holder died, because work that the holder started may still be running.
-/// Several delays can have the same entry and deadline, and their order does not matter.
+/// Several delays can have the same log index and deadline, and their order does not matter.
 /// </summary>
 internal sealed class LockDelay(Resource resource, long entryIndex) : DueItem(entryIndex)
 {
     public Resource Resource { get; } = resource;
 }
 
-/// <summary>The order in which resources are served.</summary>
+/// <summary>
+/// Orders resources by kind and then by name, so that all replicas serve the wait queues in the same order.
+/// </summary>
 internal sealed class ResourceOrder : IComparer<Resource>
 {
     public int Compare(Resource? x, Resource? y)

@@ -1,12 +1,13 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The wait-for graph between sessions. A queued claim waits for all claims ahead of it and for each holder that must
-/// release before it can be granted.
+/// Detects deadlocks with a wait-for graph between sessions. A queued request waits for all requests ahead of it, and
+/// for each holder that must release before the request can be granted.
 /// </summary>
 /// <remarks>
-/// Only certain dependencies count, so that a cycle is a real deadlock. A session that has several waits, or that
-/// declared its wait as concurrent, continues other work and can still release its locks.
+/// The graph contains only dependencies that are certain, so that a cycle is a real deadlock. It ignores the waits of a
+/// session that has several waits or that declared its wait as concurrent, because such a session continues other work
+/// and can still release its locks.
 /// </remarks>
 internal sealed class WaitGraph
 {
@@ -57,7 +58,7 @@ internal sealed class WaitGraph
         // An upgrade waits for all holders except its own session, so its result cannot be shared with other waiters.
         if (part.Claim.IsUpgrade || _askedOf.Add((part.Resource, part.Mode, part.Permits)))
             AskHolders(part);
-        // An upgrade is at the head of the queue regardless of its index.
+        // An upgrade request is always at the head of the queue, so no other waiters are ahead of it.
         if (part.Claim.IsUpgrade)
             return;
         long walked = _walkedThrough.GetValueOrDefault(part.Resource);
@@ -70,8 +71,9 @@ internal sealed class WaitGraph
     }
 
     /// <summary>
-    /// Returns the id of the first waiter for several resources. That waiter and the waiters behind it can be passed,
-    /// so they are not certain to block a claim (rule 20).
+    /// Returns the ID of the first request in a resource's queue that waits for several resources, or
+    /// <see cref="long.MaxValue"/> if there is none. That request and the waiters behind it can be overtaken, so they
+    /// are not certain to block another request (safety rule 20).
     /// </summary>
     private long FirstReservationOf(Resource resource)
     {

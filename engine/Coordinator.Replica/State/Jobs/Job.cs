@@ -1,13 +1,13 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A scheduled job. The group treats the schedule as opaque text. The sessions that follow the job compute when a run
-/// is due, and start it by acquiring the lock with the job's name.
+/// A scheduled job. The group treats the schedule as opaque text. The sessions that have registered the job (its
+/// followers) compute when a run is due, and start the run by acquiring the lock with the job's name.
 /// </summary>
 /// <remarks>
-/// The job has a <see cref="Run"/> only while that lock is held with the run's token. The current schedule is never in
-/// the list of replaced schedules. Until <see cref="DueItem.DueUs"/>, a replaced schedule is rejected even if the
-/// current one has no followers, because the last follower expired and may return.
+/// The job has a <see cref="Run"/> only while that lock is held with the run's fencing token. The current schedule is
+/// never in the list of replaced schedules. If the last session with the current schedule expires, replaced schedules
+/// are still rejected until <see cref="DueItem.DueUs"/>, because that session's instance may return.
 /// </remarks>
 internal sealed class Job(long id, string name) : DueItem(id)
 {
@@ -46,7 +46,10 @@ internal sealed class Job(long id, string name) : DueItem(id)
     /// </summary>
     public long DueAfterMs { get; set; }
 
-    /// <summary>The Unix time up to which missed runs are skipped, because the job was new or resumed.</summary>
+    /// <summary>
+    /// The Unix time up to which missed runs are skipped. It is set when the job is first registered and when it is
+    /// resumed after a pause.
+    /// </summary>
     public long SkippedToMs { get; set; }
 
     /// <summary>The due times of the runs that have been started, in Unix time.</summary>
@@ -58,7 +61,8 @@ internal sealed class Job(long id, string name) : DueItem(id)
     public bool IsPaused { get; set; }
 
     /// <summary>
-    /// Whether the job is registered and run by short-lived commands, such as from a crontab, that do not follow it.
+    /// Whether the job is registered and run by short-lived processes, such as crontab commands, that do not stay
+    /// connected between runs.
     /// </summary>
     public bool IsOnce { get; set; }
 
@@ -77,38 +81,48 @@ internal sealed class Job(long id, string name) : DueItem(id)
     /// <summary>The log time of the last successful run, or -1 if there was none.</summary>
     public long LastSuccessUs { get; set; } = -1;
 
-    /// <summary>The log time at which a session last registered, ran or stopped following the job.</summary>
+    /// <summary>The log time at which a session last registered the job, ran it or ended its registration.</summary>
     public long LastUsedUs { get; set; }
 
-    /// <summary>The index of the last entry that changed the job in a way that is reported to its followers.</summary>
+    /// <summary>
+    /// The index of the last log entry that made a change to the job that the registered sessions must be notified of.
+    /// </summary>
     public long ChangedIndex { get; set; }
 
-    /// <summary>The followers by session ID.</summary>
+    /// <summary>The sessions that have registered the job and can run it, by session ID.</summary>
     public SortedDictionary<long, JobFollower> Followers { get; } = [];
 
-    /// <summary>The number of followers that have the current schedule.</summary>
+    /// <summary>The number of sessions that have registered the job with its current schedule.</summary>
     public int PresentFollowers { get; set; }
 
-    /// <summary>Whether the current schedule is in use, in which case a replaced schedule is rejected.</summary>
+    /// <summary>
+    /// Whether a session uses the current schedule, or recently expired and may return. While this is the case, a
+    /// session cannot switch the job back to an earlier schedule.
+    /// </summary>
     public bool IsFollowed => PresentFollowers > 0 || DueUs != long.MaxValue;
 
     /// <summary>Whether the job was defined by application instances, but none defines it anymore.</summary>
     public bool IsAbandoned => !IsOnce && Followers.Count == 0 && Run is null;
 }
 
-/// <summary>A session whose instance can run the job.</summary>
+/// <summary>A session that has registered a job, and whose application instance can therefore run it.</summary>
 /// <param name="Schedule">
-/// The hash of the schedule that the session registered, which is not necessarily the current one.
+/// The hash of the schedule that the session registered, which is not necessarily the job's current schedule.
 /// </param>
-/// <param name="SinceIndex">The index of the entry that registered it.</param>
+/// <param name="SinceIndex">The index of the log entry in which the session registered the job.</param>
 internal sealed record JobFollower(Session Session, ulong Schedule, long SinceIndex);
 
-/// <summary>Identifies one attempt of a run.</summary>
-/// <param name="DueMs">The due time in Unix time. Together with the attempt, it uniquely identifies the run.</param>
+/// <summary>Identifies one attempt of a job run.</summary>
+/// <param name="DueMs">
+/// The due time in Unix milliseconds. Together with the attempt number, it uniquely identifies the attempt.
+/// </param>
 /// <param name="Attempt">The attempt number, starting at 1.</param>
 /// <param name="IsAskedFor">Whether the run was requested manually instead of by the schedule.</param>
 /// <param name="Failures">The number of earlier attempts that failed or were stopped.</param>
-/// <param name="Losses">The number of consecutive lost attempts directly before this one.</param>
+/// <param name="Losses">
+/// The number of consecutive attempts directly before this one that ended without a result, for example because their
+/// instance died.
+/// </param>
 internal readonly record struct DueRun(long DueMs, int Attempt, bool IsAskedFor, int Failures = 0, int Losses = 0);
 
 /// <summary>A run that is waiting to be started.</summary>

@@ -2,7 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Describes jobs for queries and for the sessions that follow them.</summary>
+/// <summary>
+/// Builds the job descriptions for job queries, and the change notifications for the sessions that have registered a
+/// job.
+/// </summary>
 internal static class JobQueries
 {
     private const int InstancesMax = 100;
@@ -49,7 +52,7 @@ internal static class JobQueries
         int bytes = 0;
         for (int i = 0; i < changed.Count; i++)
         {
-            // The watch position is a log index, so all changes of one entry must be on the same page.
+            // A watch resumes at a log index, so all changes of one log entry must be delivered in the same batch.
             if (bytes > bytesMax && changed[i].Index != changed[i - 1].Index)
             {
                 page.JobsIndex = changed[i - 1].Index;
@@ -69,8 +72,8 @@ internal static class JobQueries
     }
 
     /// <summary>
-    /// Finds the changed jobs. The cost is proportional to the number of changes or of followed jobs, whichever is
-    /// smaller.
+    /// Finds the session's jobs that changed after <paramref name="seenIndex"/>. The cost is proportional to the number
+    /// of changed jobs or to the number of the session's jobs, whichever is smaller.
     /// </summary>
     private static List<(long Index, string Name, Job? Job)> FindChanged(CoordinationState state, Session session, SessionJobs jobs, long seenIndex)
     {

@@ -3,11 +3,12 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Manages job runs. A run begins with the grant of a lock and ends when that lock ends for any reason.
+/// The part of the job table that manages runs. A run begins when the job's lock is granted, and ends when that lock is
+/// released or lost.
 /// </summary>
 /// <remarks>
-/// Two runs of a job never overlap. A due time is started once. It is started again only if the attempt was lost,
-/// failed, was stopped or was handed over, as its holder specified (rule 29).
+/// Two runs of a job never overlap, and the run for each due time is started once. It is started again only if its
+/// holder handed it over or asked for a retry in case the attempt is lost, fails or is stopped (safety rule 29).
 /// </remarks>
 internal sealed partial class JobTable
 {
@@ -54,8 +55,8 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// Checks whether the run that an acquire is for can start now, provided that the lock is free. It also aligns the
-    /// job with the leader's clock.
+    /// Checks whether the job run that an acquire request specifies can start now, provided that the job's lock is
+    /// free. It also recomputes the job's earliest allowed due time from the leader's clock.
     /// </summary>
     public ErrorCode FindRefusal(AcquireLock acquire, in ApplyContext context)
     {
@@ -76,13 +77,13 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// Returns whether a run is not yet due by the leader's clock. A waiting run is never early, because it was already
-    /// due by an earlier clock.
+    /// Returns whether a job run is not yet due according to the leader's clock. A run that is already queued, such as
+    /// a retry, never counts as early, because a leader has previously accepted it as due.
     /// </summary>
     public bool IsEarly(AcquireLock acquire, long unixMs) =>
         acquire.Run is { } start && start.DueUnixMs > unixMs && Find(acquire.Name)?.Waiting?.Due.DueMs != start.DueUnixMs;
 
-    /// <summary>Returns whether the run that an acquire is for is the run in progress.</summary>
+    /// <summary>Returns whether the job run that an acquire request specifies is already in progress.</summary>
     public bool IsGoingOn(AcquireLock acquire, out long token)
     {
         PresentRun? run = Find(acquire.Name)?.Run;
@@ -137,7 +138,9 @@ internal sealed partial class JobTable
         size.Count(job);
     }
 
-    /// <summary>Requeues a run whose grant the client never received, because no work was done.</summary>
+    /// <summary>
+    /// Queues a job run again because the client never received the lock for it, and therefore did no work.
+    /// </summary>
     public void TakeBack(Resource resource, long token, in ApplyContext context)
     {
         if (FindRun(resource, token) is not { Run: { } run } job)
@@ -148,7 +151,7 @@ internal sealed partial class JobTable
         size.Count(job);
     }
 
-    /// <summary>Updates a run's token after its lock was regranted by an upgrade.</summary>
+    /// <summary>Updates the fencing token of a job run after its lock was upgraded, which issues a new token.</summary>
     public void GoOn(Resource resource, long tokenBefore, long token)
     {
         if (FindRun(resource, tokenBefore) is { Run: { } run } job)
@@ -166,8 +169,8 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// Schedules a retry, unless another run was requested during this one and is already waiting. Repeated losses
-    /// increase the delay, because the run itself may be crashing its instances.
+    /// Schedules another attempt of a job run, unless a manually requested run is already waiting. If several attempts
+    /// in a row ended without a result, the delay increases, because the run itself may be crashing its instances.
     /// </summary>
     private static void StartAgain(Job job, RunOutcome outcome, long afterUs, DueRun run, in ApplyContext context)
     {
@@ -179,11 +182,14 @@ internal sealed partial class JobTable
             run with { Attempt = run.Attempt + 1, Failures = run.Failures + failed, Losses = losses }, ApplyContext.After(context.LogTimeUs, afterUs));
     }
 
-    /// <summary>Recomputes the time after which runs can start, using the leader's clock.</summary>
+    /// <summary>
+    /// Recomputes <c>DueAfterMs</c>, the time after which a run must be due in order to start, using the leader's
+    /// clock.
+    /// </summary>
     /// <remarks>
-    /// A stored time far ahead of that clock means that this clock or an earlier one is wrong. Such a time does not
-    /// block runs that are due before it, but started runs remain started. A small difference between leaders' clocks
-    /// is tolerated.
+    /// If a stored time is far ahead of the leader's clock, either this clock or an earlier leader's clock is wrong.
+    /// Such a time does not block runs that are due before it, but a run that was already started is not started again.
+    /// A small difference between leaders' clocks is tolerated.
     /// </remarks>
     /// <param name="firstDueMs">
     /// The due time that a crontab command supplied when it registered the job, or 0 if there is none.
@@ -204,7 +210,9 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// Returns the initial skip time, chosen so that the run for which the job is registered can still start.
+    /// Returns the time up to which a newly registered job skips missed runs. This is the current time, or just before
+    /// <paramref name="firstDueMs"/> if that is earlier, so that the run at <paramref name="firstDueMs"/> can still
+    /// start.
     /// </summary>
     private static long BeginningAt(long unixMs, long firstDueMs) => Math.Max(1, firstDueMs == 0 ? unixMs : Math.Min(unixMs, firstDueMs - 1));
 }

@@ -3,22 +3,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The group's scheduled jobs by name, with their schedules and followers. Another part of this class manages the runs.
+/// The group's scheduled jobs by name, with their schedules and the sessions that have registered them. Another part of
+/// this class manages the runs.
 /// </summary>
 internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSize size)
 {
     public const int JobsMax = 10_000;
 
     /// <summary>
-    /// The maximum number of jobs that one session can follow, including those for which it has lost permission.
+    /// The maximum number of jobs that one session can register, including the jobs that it is no longer allowed to
+    /// run.
     /// </summary>
     public const int FollowedMax = 1024;
 
     public const int ReplacedKept = 16;
 
     /// <summary>
-    /// How long a replaced schedule is still rejected after a follower's session expired. The follower may only have
-    /// lost its connection and could return.
+    /// The time for which a job keeps rejecting its earlier schedules after a session with the current schedule has
+    /// expired, in microseconds. That session's instance may only have lost its connection and could return.
     /// </summary>
     private const long ReturnUs = 60 * 1_000_000L;
 
@@ -34,8 +36,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     public IEnumerable<Job> ChangedSince(long index) => _byChange.Reverse().TakeWhile(job => job.ChangedIndex > index);
 
     /// <summary>
-    /// Registers a job's schedule. The session follows the job from then on even if its schedule is rejected, unless
-    /// the request is a one-time registration.
+    /// Registers a job with a schedule. The session stays registered for the job and is notified of its changes, even
+    /// if the schedule is rejected. A one-time registration (<c>Once</c>) does not add the session to the job.
     /// </summary>
     public OperationResult Put(Session session, PutJob put, in ApplyContext context)
     {
@@ -47,7 +49,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         if (job.Version == 0 && Add(job, session, context) is { } refused)
             return refused;
         job.LastUsedUs = context.LogTimeUs;
-        // For a restored job, ignore an old due time, because that run may have happened before the group was lost.
+        // If the job already exists, for example after a restore, ignore a first due time that is far in the past. That
+        // run may already have happened before the group's data was lost.
         long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= ClocksApartMs ? put.FirstDueUnixMs : 0;
         GoByClock(job, put.AsOfUnixMs, firstDueMs, context);
         if (!put.Once)
@@ -72,7 +75,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         return OperationResult.Done(job.Version);
     }
 
-    /// <summary>Removes a session as a follower of all its jobs.</summary>
+    /// <summary>Removes a session's registrations from all of its jobs.</summary>
     public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
     {
         foreach (SessionJob followed in session.Jobs?.All.ToArray() ?? [])
@@ -99,7 +102,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Ends the wait for an expired follower of the current schedule. A replaced schedule can then be registered again.
+    /// Stops waiting for an instance with the job's current schedule to return after its session expired. If no other
+    /// session uses that schedule, an earlier schedule can be registered again.
     /// </summary>
     public void EndReturn(Job job, in ApplyContext context)
     {
@@ -108,7 +112,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
             NoteChange(job, context);
     }
 
-    /// <summary>Restores a job and its followers from a snapshot.</summary>
+    /// <summary>Restores a job and its registered sessions from a snapshot.</summary>
     public void Restore(Job job)
     {
         ByName.Add(job.Name, job);
@@ -123,10 +127,12 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Copies the jobs from the group that this one replaces. Runs since the backup are unknown, so every run that was
-    /// due before the first instance returns counts as started.
+    /// Copies the jobs from a backup that is being restored. The runs since the backup are unknown, so every run that
+    /// is due before an instance registers the job again counts as started.
     /// </summary>
-    /// <param name="heldBackUntilUs">The log time at which the grace period ends. No run can start earlier.</param>
+    /// <param name="heldBackUntilUs">
+    /// The log time at which the grace period after the restore ends. No run can start earlier.
+    /// </param>
     public void BeginAnew(JobTable saved, long heldBackUntilUs)
     {
         foreach (Job before in saved.ByName.All())
@@ -156,8 +162,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Moves the restored jobs' deadlines earlier, because the grace period ended before the time that was passed to
-    /// <see cref="BeginAnew"/>.
+    /// Moves the deadlines by which the instances of restored jobs must return to an earlier time. Called when the
+    /// grace period after a restore ends before the time that was passed to <see cref="BeginAnew"/>.
     /// </summary>
     public void ReturnSooner(long heldBackUntilUs, long nowUs)
     {
@@ -185,11 +191,13 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         return null;
     }
 
-    /// <summary>Evicts one job that has no followers.</summary>
+    /// <summary>
+    /// Evicts one unused job, which has no registered sessions and no run in progress, to make room for a new job.
+    /// </summary>
     /// <remarks>
-    /// The job is taken from the owner with the most such jobs, so that one owner cannot evict another's. Jobs without
-    /// a waiting run go first, and among those the least recently used. A paused job is never evicted, because it would
-    /// run again after it is registered.
+    /// The job is taken from the owner with the most unused jobs, so that one owner cannot evict another's jobs. Jobs
+    /// without a waiting run are evicted first, and among those the least recently used. A paused job is never evicted,
+    /// because it would no longer be paused when it is registered again.
     /// </remarks>
     private bool MakeRoom()
     {

@@ -2,10 +2,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Finds the jobs that have not succeeded in time.</summary>
+/// <summary>Finds the scheduled jobs that are overdue for a successful run.</summary>
 /// <remarks>
 /// The group does not evaluate schedules, and knows only the next due time that an instance last reported. A run that
-/// was due during another run, and that an instance therefore skipped, does not count as missed.
+/// an instance skipped because the previous run was still in progress does not count as missed.
 /// </remarks>
 internal static class LateJobs
 {
@@ -55,8 +55,8 @@ internal static class LateJobs
     }
 
     /// <summary>
-    /// Returns whether a run was unsuccessful. Runs before the job was last resumed are ignored, because the operator
-    /// knows about them.
+    /// Returns whether a past run counts as a failure. Runs that were due before the job was last resumed do not count,
+    /// because the operator already knows about them.
     /// </summary>
     private static bool IsMissed(Job job, PastRun past) => past.Outcome != RunOutcome.Succeeded && past.Run.Due.DueMs > job.SkippedToMs;
 

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The jobs that a session follows, and the jobs that it lost when its owner's permission was revoked. The session is
-/// notified about both. Recent additions and losses can be found without a full scan.
+/// The jobs that a session has registered, and the jobs from which it was removed because its owner lost permission.
+/// The session is notified about both kinds. Recent additions and removals can be found without a full scan.
 /// </summary>
 internal sealed class SessionJobs
 {
@@ -30,11 +30,13 @@ internal sealed class SessionJobs
             _bySince.Remove(before);
     }
 
-    /// <summary>Returns the jobs that the session started to follow or lost after an index.</summary>
+    /// <summary>Returns the jobs that the session registered or was removed from after the given log index.</summary>
     public IEnumerable<SessionJob> Since(long index) => _bySince.Reverse().TakeWhile(job => job.SinceIndex > index);
 }
 
-/// <summary>A job that a session follows or has lost.</summary>
-/// <param name="Job">The job, or <see langword="null"/> if the session lost it.</param>
-/// <param name="SinceIndex">The index of the entry at which the session started to follow the job or lost it.</param>
+/// <summary>
+/// A job that a session has registered, or from which it was removed because its owner lost permission.
+/// </summary>
+/// <param name="Job">The job, or <see langword="null"/> if the session was removed from it.</param>
+/// <param name="SinceIndex">The index of the log entry that registered or removed the session.</param>
 internal sealed record SessionJob(string Name, Job? Job, long SinceIndex);

@@ -2,9 +2,9 @@ namespace Coordinator.Replica.State;
 
 /// <summary>The due times of a job's started runs, in Unix time, stored as a few ranges.</summary>
 /// <remarks>
-/// An added time is never lost. If there are too many ranges, the two closest are merged, and the times between them
-/// also count as started. A single high-water mark is not enough, because a run started by a clock that was ahead would
-/// block all runs until that time.
+/// A time that was added is never removed. If there are too many ranges, the two closest are merged, and the times
+/// between them also count as started. Storing only the latest due time would not work. If a clock that was far ahead
+/// started a run, all runs until that time would be blocked.
 /// </remarks>
 internal sealed class StartedTimes
 {
@@ -27,7 +27,9 @@ internal sealed class StartedTimes
             JoinNearest();
     }
 
-    /// <summary>Returns the latest started time at or before <paramref name="ms"/>, or 0 if there is none.</summary>
+    /// <summary>
+    /// Returns the latest due time at or before <paramref name="ms"/> that counts as started, or 0 if there is none.
+    /// </summary>
     public long LastUpTo(long ms) => _ranges.FindLast(range => range.FromMs <= ms) is { FromMs: > 0 } last ? Math.Min(last.ToMs, ms) : 0;
 
     /// <summary>Returns the first time at or after <paramref name="ms"/> that does not count as started.</summary>

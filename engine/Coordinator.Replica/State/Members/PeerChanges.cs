@@ -5,7 +5,7 @@ namespace Coordinator.Replica.State;
 
 /// <summary>Applies peer changes to a membership.</summary>
 /// <remarks>
-/// A peer ID is never reused and identifies one storage (rule 1). A change that is rejected or already in effect leaves
+/// A peer ID is never reused and identifies one storage (safety rule 1). A change that is rejected or already in effect leaves
 /// the membership unchanged.
 /// </remarks>
 internal static class PeerChanges

@@ -8,8 +8,8 @@ namespace Coordinator.Replica.State;
 internal readonly record struct Fingerprint(Command.OperationOneofCase Kind, ulong NameHash)
 {
     /// <summary>
-    /// The fingerprint of an acquire that was canceled before it arrived. Its name is unknown, so it matches any
-    /// acquire.
+    /// The fingerprint that is stored when a cancellation arrives before the acquire request that it cancels. The
+    /// resource name is unknown at that point, so this fingerprint matches any acquire request.
     /// </summary>
     public static readonly Fingerprint AnyAcquire = new(Command.OperationOneofCase.AcquireLock, 0);
 
@@ -55,7 +55,8 @@ internal readonly record struct Fingerprint(Command.OperationOneofCase Kind, ulo
     }
 
     /// <summary>
-    /// Whether the operation is a release or downgrade. The number of such requests is bounded by the number of grants.
+    /// Whether the operation releases or downgrades a lock. Such requests are counted separately from a session's other
+    /// open requests.
     /// </summary>
     public bool GivesBack => Kind is Command.OperationOneofCase.ReleaseLock or Command.OperationOneofCase.DowngradeLock;
 
@@ -64,7 +65,9 @@ internal readonly record struct Fingerprint(Command.OperationOneofCase Kind, ulo
 }
 
 /// <summary>The stored result of a request.</summary>
-/// <param name="WaitIndex">The log index of the acquire while it is waiting, and otherwise 0.</param>
+/// <param name="WaitIndex">
+/// The log index of the request if it is an acquire request that is still waiting, and otherwise 0.
+/// </param>
 internal readonly record struct StoredRequest(
     long RequestId, Fingerprint Fingerprint, OperationResult Result, long WaitIndex)
 {
@@ -81,7 +84,7 @@ internal readonly record struct StoredRequest(
 }
 
 /// <summary>
-/// Stores a session's request results by request ID (rule 14). The IDs strictly increase, and none is below
+/// Stores a session's request results by request ID (safety rule 14). The IDs strictly increase, and none is below
 /// <see cref="AnsweredBelow"/>.
 /// </summary>
 /// <remarks>
@@ -95,7 +98,8 @@ internal sealed class RequestTable
     private int _start;
     private StateSize? _size;
 
-    // Set while a snapshot may be reading the current window, which must then not be modified in place.
+    // Set while a snapshot may be reading the `_items` array. The array must then be copied before existing items are
+    // modified.
     private bool _isShared;
 
     public int Count { get; private set; }
@@ -103,7 +107,7 @@ internal sealed class RequestTable
     /// <summary>The sum of the hashes of all stored requests.</summary>
     public ulong Hash { get; private set; }
 
-    /// <summary>The number of stored releases and downgrades.</summary>
+    /// <summary>The number of stored results that belong to release or downgrade requests.</summary>
     public int GivingBackCount { get; private set; }
 
     /// <summary>The ID below which the client has acknowledged all responses. It only increases.</summary>

@@ -16,35 +16,42 @@ internal sealed class Session(long id) : DueItem(id)
     public required string Metadata { get; init; }
 
     /// <summary>
-    /// The owner as of the last request. A client can switch to a token with different groups during a session.
+    /// The principal that owns the session, as of its last request. The owner's groups can change, because a client can
+    /// switch to another access token during a session.
     /// </summary>
     public required Principal Owner { get; set; }
 
     public required long CreatedUs { get; init; }
 
     /// <summary>
-    /// The index of the latest entry that ended one of the session's grants involuntarily or requested a release. It
-    /// equals the session's ID if there was none.
+    /// The index of the latest log entry that the session must be notified of, because it revoked one of the session's
+    /// grants or asked for its release. It equals the session's ID if there was no such entry.
     /// </summary>
     public long NoticeIndex { get; set; } = id;
 
     public RequestTable Requests { get; } = new();
 
-    /// <summary>The waiting claims in log order.</summary>
+    /// <summary>The session's waiting acquire requests, in log order.</summary>
     public LinkedList<Claim> Waits { get; } = new();
 
-    /// <summary>The granted claims. Nothing must depend on their order, because snapshots do not preserve it.</summary>
+    /// <summary>
+    /// The session's granted acquire requests. No logic may depend on their order, because snapshots do not preserve
+    /// it.
+    /// </summary>
     public LinkedList<Claim> Holdings { get; } = new();
 
     /// <summary>
-    /// The number of resources that the session holds or waits for. A resource counts once per claim.
+    /// The number of resources that the session holds or waits for. A resource counts once for each acquire request
+    /// that includes it.
     /// </summary>
     public int ResourceCount { get; set; }
 
-    /// <summary>The session's jobs, or <see langword="null"/> if it has never followed one.</summary>
+    /// <summary>The session's scheduled jobs, or <see langword="null"/> if it has never registered one.</summary>
     public SessionJobs? Jobs { get; set; }
 
-    /// <summary>Returns the granted claims in log order, which is the same on every replica.</summary>
+    /// <summary>
+    /// Returns the session's granted acquire requests in log order, which is the same on every replica.
+    /// </summary>
     public Claim[] HoldingsInOrder()
     {
         Claim[] holdings = [.. Holdings];
@@ -58,7 +65,10 @@ internal sealed class Session(long id) : DueItem(id)
     public Claim? FindClaimByEntry(long entryIndex) =>
         Find(Waits, entryIndex, byRequest: false) ?? Find(Holdings, entryIndex, byRequest: false);
 
-    /// <summary>Returns the grant that a request reentered.</summary>
+    /// <summary>
+    /// Returns the lock that the given acquire request acquired reentrantly, or <see langword="null"/> if there is
+    /// none.
+    /// </summary>
     public ClaimPart? FindReentry(long requestId)
     {
         for (LinkedListNode<Claim>? node = Holdings.First; node is not null; node = node.Next)
@@ -93,7 +103,8 @@ internal sealed class Session(long id) : DueItem(id)
     /// <summary>Returns the session's grants of a resource. Their order is not part of the replicated state.</summary>
     public IEnumerable<ClaimPart> HoldingsOf(Resource resource)
     {
-        // Scan the shorter list, because either can be long.
+        // Scan either the resource's holders or the session's grants, whichever list is shorter. Either one can be
+        // long.
         if (resource.Holders.Count <= Holdings.Count)
         {
             for (LinkedListNode<ClaimPart>? node = resource.Holders.First; node is not null; node = node.Next)

@@ -5,11 +5,12 @@ using Coordinator.Raft;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The state at one index, which another thread can write as a snapshot while the live state changes.
+/// An immutable view of the replicated state at one log index. Another thread can write it as a snapshot while the live
+/// state continues to change.
 /// </summary>
 /// <remarks>
-/// Sessions and grants are already serialized. Request results and the configuration can be large, so they are shared
-/// with the live state and are immutable.
+/// Sessions and grants are serialized when the view is created. Request results and the configuration can be large, so
+/// they are shared with the live state through copy-on-write and are serialized later.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FrozenState
@@ -18,10 +19,12 @@ public sealed class FrozenState
 
     private readonly ArrayBufferWriter<byte> _beginning;
 
-    // Each block of results is inserted at its offset in the serialized beginning.
+    // The stored request results of each session, with the offset in `_beginning` at which they are inserted when the
+    // snapshot is written.
     private readonly List<(int At, ReadOnlyMemory<StoredRequest> Results)> _results = [];
 
-    // The large lists are inserted in the same way. They all come after the results.
+    // The large lists, such as the audit log, with the offset in `_beginning` at which each is inserted. They all come
+    // after the request results.
     private readonly List<(int At, IReadOnlyList<Action<SnapshotWriter>> Pieces)> _lists = [];
     private readonly SortedBlocks<string, ConfigRecord, OrdinalOrder> _records;
     private readonly ConfigChange[] _changes;
@@ -133,7 +136,10 @@ public sealed class FrozenState
         yield return true;
     }
 
-    /// <summary>Writes the next piece of the serialized beginning, up to an offset.</summary>
+    /// <summary>
+    /// Writes the next piece of the data that was serialized when the state was frozen, up to the offset
+    /// <paramref name="until"/>.
+    /// </summary>
     /// <returns><see langword="false"/> if that offset was already reached.</returns>
     private bool WriteBeginning(SnapshotWriter writer, ref int written, int until)
     {

@@ -1,8 +1,8 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A part of the state that can be very large, and that must not block the replica. State comparisons use an
-/// incrementally maintained hash, and another thread writes the snapshot later.
+/// A part of the replicated state that can be too large to hash or serialize on the replica's thread. It maintains its
+/// hash incrementally, and lets another thread write its contents to a snapshot later.
 /// </summary>
 internal interface ILargeList
 {

@@ -3,10 +3,10 @@ using Coordinator.Raft;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Creates the state of a new group from a saved state (rule 19).</summary>
+/// <summary>Creates the state of a new group from a backup of an old group (safety rule 19).</summary>
 /// <remarks>
-/// The first index and revision are above any that the old group can have issued, and all earlier history is compacted.
-/// Nothing is granted until the old group's holders must have detected their loss.
+/// The first log index and revision are higher than any that the old group can have issued, and all earlier history is
+/// compacted. Nothing is granted until the old group's holders must have detected that they lost their locks.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestoredState
@@ -57,7 +57,8 @@ public static class RestoredState
         SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = saved.Config.Records.All();
         while (records.MoveNext())
         {
-            // Keys that are bound to a session end with that session.
+            // Sessions are not restored, so skip the keys that are bound to a session. If the history is kept, those
+            // keys are deleted in new revisions instead.
             if (records.Current.SessionId == 0 || keepsHistory)
                 state.Config.Restore(records.Key, records.Current);
         }
@@ -82,11 +83,15 @@ public static class RestoredState
         return state;
     }
 
-    /// <summary>Copies the history, and deletes the keys of each session in a new revision so that watchers see them end.</summary>
+    /// <summary>
+    /// Copies the configuration history. Then deletes the keys that are bound to each session in a new revision, so
+    /// that watchers see the deletions.
+    /// </summary>
     private static void ContinueHistory(CoordinationState saved, ConfigStore config)
     {
         config.History.Restore(saved.Config.History.Oldest);
-        // A change holds running totals of its history, so two histories cannot share it.
+        // Create a new instance for each change. A change stores running totals of the history that contains it, so two
+        // histories cannot share an instance.
         foreach (ConfigChange change in saved.Config.History.Copy())
             config.History.Add(new ConfigChange(change.Key, change.Revision, change.LogTimeUs, change.UnixMs, change.Before, change.After));
         foreach (Session session in saved.Sessions.ById.All())

@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The snapshot section with the access policy, access tokens and audit log. It follows the forced releases, and exists
-/// from the feature level for access control.
+/// Reads and writes the snapshot section with the access policy, access tokens and audit log. The section follows the
+/// forced releases, and is present only if the feature level supports access control.
 /// </summary>
 internal static class SnapshotAccess
 {
@@ -45,7 +45,10 @@ internal static class SnapshotAccess
         ReadAudit(state, reader);
     }
 
-    /// <summary>Writes an owner. Below the feature level for access control, only the name is written.</summary>
+    /// <summary>
+    /// Writes the owner of a session or lease to a snapshot. If the feature level does not support access control, only
+    /// the owner's name is written.
+    /// </summary>
     public static void Write(Principal principal, int level, SnapshotWriter writer)
     {
         writer.Text(principal.Name);

@@ -37,7 +37,8 @@ internal static class SnapshotChecks
     // waits.
     private static void CheckSession(CoordinationState state, SnapshotReader reader, Session session)
     {
-        // A waiting upgrade will replace its shared grant, so it does not count.
+        // A waiting upgrade request will replace the session's read lock, so it does not count toward the session's
+        // resource limit.
         int upgrades = state.FeatureLevel >= FeatureLevels.HoldsApart ? session.Waits.Count(wait => wait.IsUpgrade) : 0;
         if (session.ResourceCount - upgrades > state.Settings.HoldingsPerSession)
             reader.Fail($"session {session.Id} holds or waits for {session.ResourceCount} resources, which exceeds the limit.");

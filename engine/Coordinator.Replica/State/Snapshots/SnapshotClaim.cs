@@ -2,12 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Serializes one claim, with its session or lease, its times and its part in each resource.</summary>
+/// <summary>
+/// Reads and writes one granted or waiting acquire request (a claim) in a snapshot, including its session or lease, its
+/// times and its resources.
+/// </summary>
 internal static class SnapshotClaim
 {
     /// <summary>
-    /// Returns the maximum number of held permits. It can exceed the semaphore's limit, because lowering a limit
-    /// revokes no permits.
+    /// Returns the maximum number of permits that a valid snapshot can show as held for a resource. This can exceed the
+    /// semaphore's limit, because lowering a limit revokes no permits.
     /// </summary>
     public static int PermitsHeldMax(CoordinationState state, Resource resource) =>
         resource.Kind == HoldingKind.Semaphore && state.FeatureLevel >= FeatureLevels.LimitChanges

@@ -54,7 +54,8 @@ internal static class SnapshotConfig
         long modified = reader.Int64("a modify revision", created, store.Revision);
         long sessionId = reader.Int64("a key's session", 0, long.MaxValue);
         long modifyUnixMs = StateSnapshot.ReadTimeOfDay(state, reader, "a key's modification time");
-        // Each put creates a separate revision.
+        // Each write of a key increments its version and creates a new revision. The version therefore cannot have
+        // grown by more than the revision has.
         if (version == 1 ? modified != created : version - 1 > modified - created)
             reader.Fail($"a key cannot have version {version} with create revision {created} and modify revision {modified}.");
         string? owner = state.FeatureLevel >= FeatureLevels.Quotas && reader.Flag("whether a key has a writer")

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The snapshot section with the history of ended grants, long grants first. It follows the jobs, and exists from the
-/// feature level that records this history.
+/// Reads and writes the snapshot section with the history of ended grants. Grants that lasted at least a second come
+/// first. The section follows the jobs, and is present only if the feature level records this history.
 /// </summary>
 internal static class SnapshotEnded
 {

@@ -35,8 +35,8 @@ internal static class SnapshotHeader
         writer.Int64((long)state.Hash);
         writer.Int64(state.Config.History.CompactedRevision);
         writer.Int64(state.Config.Revision);
-        // A version that does not know one of these fields does not support its level either, and reports that (rule
-        // 25).
+        // The following fields are written only from the feature level that introduced them. An older version never
+        // reads a field that it does not know, because it rejects the snapshot's feature level first (safety rule 25).
         if (state.FeatureLevel >= FeatureLevels.GrantsHeldBack)
             writer.Int64(state.Holdings.HeldBackUntilUs);
         if (state.FeatureLevel >= FeatureLevels.OperatorsAdminister)
@@ -189,6 +189,6 @@ internal static class SnapshotHeader
         return ids;
     }
 
-    // The maximum value is excluded, because the next peer ID must be greater than every ID.
+    // Reject long.MaxValue as a peer ID, because the group's next peer ID must be greater than every existing ID.
     private static PeerId ReadPeerId(SnapshotReader reader) => new(reader.Int64("a peer ID", 1, long.MaxValue - 1));
 }

@@ -1,9 +1,12 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The last snapshot section, which contains the retained changes, newest first. In that order, each change's result is
-/// already known, so only its previous record is written and no value is stored twice.
+/// Reads and writes the last snapshot section, which contains the retained configuration changes, newest first.
 /// </summary>
+/// <remarks>
+/// In that order, the record that a change produced is already known, either from the current keys or from a newer
+/// change. Only the previous record of each change is written, so no value is stored twice.
+/// </remarks>
 internal static class SnapshotHistory
 {
     public static void Write(ConfigChange change, int level, SnapshotWriter writer)

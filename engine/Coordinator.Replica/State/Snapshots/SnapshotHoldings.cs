@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The third snapshot section, which contains the resources by kind and name, and then the claims in log order. Queues
-/// and holders are rebuilt from them.
+/// Reads and writes the third snapshot section. It contains the resources, ordered by kind and name, and then the
+/// granted and waiting acquire requests (claims) in log order. The queues and holder lists are rebuilt from the claims.
 /// </summary>
 internal static class SnapshotHoldings
 {
@@ -18,7 +18,8 @@ internal static class SnapshotHoldings
             foreach (Resource resource in state.Holdings.Of(kind).All())
             {
                 writer.Text(resource.Name);
-                // A resource that has only a lock delay has no limit, because the next acquire can set any limit.
+                // Write no permit limit for a resource without holders or waiters, because the next acquire request can
+                // set any limit.
                 writer.Int32(resource.IsIdle ? 0 : resource.Limit);
                 writer.Int64(resource.Delay?.DueUs ?? 0);
             }

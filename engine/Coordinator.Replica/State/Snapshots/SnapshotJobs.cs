@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The snapshot section for jobs, which follows the access section and exists from the feature level for jobs. It
-/// contains the jobs by name with their runs and followers, and then the jobs for which sessions have lost permission.
+/// Reads and writes the snapshot section for scheduled jobs. It contains the jobs by name with their runs and
+/// registered sessions, and then the jobs from which sessions were removed for lack of permission. The section follows
+/// the access control section, and is present only if the feature level supports jobs.
 /// </summary>
 internal static class SnapshotJobs
 {

@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Serializes the quotas of the access policy and the exceeded quotas in stored results. Usage is not stored, because
-/// it is recounted on load.
+/// Reads and writes the quota definitions of the access policy, and the quota details in stored <c>QuotaExceeded</c>
+/// results. Quota usage is not stored in a snapshot, because it is recounted when the snapshot is loaded.
 /// </summary>
 internal static class SnapshotQuotas
 {

@@ -39,8 +39,12 @@ internal sealed class SnapshotReader
     public void Fail(string what) =>
         throw new InvalidDataException($"The snapshot is invalid before byte {_position}: {what}");
 
-    /// <summary>Fails if a condition is false.</summary>
-    /// <remarks>Avoid this in hot loops, because the message is built even if the condition is true.</remarks>
+    /// <summary>
+    /// Throws an <see cref="InvalidDataException"/> with the given description if a condition is false.
+    /// </summary>
+    /// <remarks>
+    /// Avoid this method in hot loops, because the caller builds the description even if the condition is true.
+    /// </remarks>
     public void Require([DoesNotReturnIf(false)] bool condition, string what)
     {
         if (!condition)
@@ -53,7 +57,7 @@ internal sealed class SnapshotReader
     {
         byte value = Byte(field);
         if (value > 1)
-            Fail($"{field} is {value}, but must be 0 or 1.");
+            Fail($"the flag for {field} is {value}, but must be 0 or 1.");
         return value == 1;
     }
 
@@ -71,7 +75,8 @@ internal sealed class SnapshotReader
     }
 
     /// <summary>
-    /// Reads an item count of at most <paramref name="max"/>. Use the count to bound a loop, not to allocate memory.
+    /// Reads an item count of at most <paramref name="max"/>. The count comes from untrusted data, so use it only to
+    /// bound a loop and not to allocate memory.
     /// </summary>
     public int Count(string field, int max)
     {

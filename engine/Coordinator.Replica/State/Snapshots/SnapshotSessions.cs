@@ -87,7 +87,8 @@ internal static class SnapshotSessions
     private static void ReadRequests(CoordinationState state, SnapshotReader reader, RequestTable requests)
     {
         requests.Forget(reader.Int64("answered_below", 0, long.MaxValue));
-        // Releases are exempt from the limit. Their number is bounded by the grants that the session held.
+        // From this feature level, release requests do not count toward the limit on open requests, so a session can
+        // have more stored results than that limit.
         int most = state.FeatureLevel >= FeatureLevels.ReleasesAlwaysPass ? int.MaxValue : state.Settings.OpenRequestsPerSession;
         int count = reader.Count("a session's number of requests", most);
         long previousId = 0;

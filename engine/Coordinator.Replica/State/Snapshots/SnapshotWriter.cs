@@ -72,7 +72,9 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         Write(value);
     }
 
-    /// <summary>Redirects all further data to another output.</summary>
+    /// <summary>
+    /// Sends all data that is written from now on to <paramref name="next"/> instead of the current output.
+    /// </summary>
     public void GoOnTo(IBufferWriter<byte> next) => output = next;
 
     /// <summary>Writes bytes that another writer has already serialized.</summary>

@@ -15,10 +15,14 @@ internal static class StateSnapshot
     /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be displayed.</summary>
     public const long UnixMsMax = 253_402_300_799_999;
 
-    /// <summary>Writes all sections before the configuration keys, ending with the number of keys.</summary>
-    /// <param name="writeResults">Writes or defers a session's stored request results, which can be numerous.</param>
+    /// <summary>
+    /// Writes all snapshot sections that precede the configuration keys, followed by the number of keys.
+    /// </summary>
+    /// <param name="writeResults">
+    /// Writes a session's stored request results, or records them to be written later. They can be numerous.
+    /// </param>
     /// <param name="writeList">
-    /// Writes or defers another large list. All such lists come after the request results.
+    /// Does the same for another large list, such as the audit log. All such lists come after the request results.
     /// </param>
     public static void WriteUpToConfig(
         CoordinationState state, SnapshotWriter writer, Action<RequestTable> writeResults, Action<ILargeList> writeList)

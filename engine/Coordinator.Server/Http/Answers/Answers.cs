@@ -10,18 +10,19 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Writes HTTP responses, each with one JSON object and headers that identify the group and log position that it
-/// reflects.
+/// Writes HTTP responses. Each response has one JSON object as its body, and headers that identify the Raft group and
+/// the log position of the data.
 /// </summary>
 internal static class Answers
 {
     /// <summary>
-    /// In a response, the log index that the response reflects. In a read request, the highest index that the caller
-    /// has seen.
+    /// The header that carries a Raft log index. In a response, it is the index of the state that was read or written.
+    /// In a read request, it is the highest index that the caller has seen.
     /// </summary>
     public const string IndexHeader = "X-Raft-Index";
 
-    // HTML escaping is off so that names in any script stay readable. Responses are never embedded in a page.
+    // HTML escaping is off so that non-ASCII names stay readable. This is safe because responses are never embedded in
+    // a web page.
     public static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -48,8 +49,8 @@ internal static class Answers
     }
 
     /// <summary>
-    /// Sets headers that prevent browsers from running a response as a page of this silo. Stored values are untrusted,
-    /// whatever their content type.
+    /// Sets headers that prevent browsers from executing a response as a web page with this silo's origin. Stored
+    /// configuration values are untrusted, whatever their content type.
     /// </summary>
     public static void SetSecurityHeaders(IHeaderDictionary headers)
     {
@@ -70,7 +71,7 @@ internal static class Answers
     public static void SetHeader(HttpContext context, string header, long value) =>
         context.Response.Headers[header] = value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>Returns the session id format of the responding group.</summary>
+    /// <summary>Returns the formatter for the session ids of the Raft group that produced a response.</summary>
     public static SessionIdFormat SessionsOf(this CheckedGateway gateway, Position? position) =>
         new(gateway.Groups, position?.Group ?? 0);
 

@@ -17,21 +17,24 @@ internal static class ConsolePage
     private const string IndexName = "index.html";
     private const string ResourcePrefix = "Console/";
 
-    // The page can run and request only the silo's own files, and text can never become markup.
+    // The policy lets the console page run scripts and load data only from the silo. It also enables Trusted Types, so
+    // that a string can never be inserted as HTML.
     private const string ContentSecurityPolicy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
         + "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
     private static readonly FrozenDictionary<string, byte[]> Files = ReadFiles();
 
-    /// <summary>A hash of all files. It is part of their URLs, so browsers can cache them permanently.</summary>
+    /// <summary>
+    /// A hash of all console files. It is part of their URLs, so browsers can cache them permanently.
+    /// </summary>
     private static readonly string Version = VersionOf(Files);
 
     private static readonly byte[] Index = MakeIndex();
 
     /// <summary>
-    /// Returns whether a browser is requesting the page or one of its files. Clients that do not accept HTML get the
-    /// API response for the root path.
+    /// Returns whether a browser is requesting the console page or one of its files. At the root path, clients that do
+    /// not accept HTML get the API response instead.
     /// </summary>
     public static bool Serves(HttpContext context)
     {
@@ -57,8 +60,8 @@ internal static class ConsolePage
                 return Task.CompletedTask;
             case [Folder, var version, .. var path]:
                 string name = string.Join('/', path);
-                // Another version in the URL belongs to a silo with a different build. The file that is served in its
-                // place must not be cached.
+                // If the version in the URL differs from this silo's, the page came from a silo with a different build.
+                // Serve this silo's file anyway, but do not let the browser cache it under that URL.
                 return WriteAsync(context, name, Files[name], isKept: version == Version);
             default:
                 context.Response.Headers.Vary = "Accept";

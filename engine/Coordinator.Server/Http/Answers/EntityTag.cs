@@ -8,16 +8,21 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal static class EntityTag
 {
-    /// <summary>Returns the ETag of a key, which changes whenever the key's value or content type changes.</summary>
+    /// <summary>
+    /// Returns the ETag of a configuration key. The ETag changes whenever the key's value or content type changes.
+    /// </summary>
     public static string OfKey(long modifyRevision) => $"\"{modifyRevision}\"";
 
     /// <summary>
-    /// Returns the ETag of a listing. Any configuration change in the group changes it, even one outside the listing.
+    /// Returns the ETag of a list of configuration keys. The ETag changes with any configuration change in the Raft
+    /// group, even a change to a key that is not in the list.
     /// </summary>
     public static string OfListing(long revision) => $"W/\"{revision}\"";
 
-    /// <summary>Sets the ETag header, and responds with 304 if the client has that version.</summary>
-    /// <returns>False if the caller must write the full response.</returns>
+    /// <summary>
+    /// Sets the ETag header, and responds with 304 Not Modified if the client already has that version.
+    /// </summary>
+    /// <returns>True if the response is complete. False if the calling code must write the full response.</returns>
     public static bool TryAnswerNotModified(HttpContext context, string tag)
     {
         context.Response.Headers.ETag = tag;

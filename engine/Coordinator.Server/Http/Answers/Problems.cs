@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.WebUtilities;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Writes errors as problem details (RFC 9457). The <c>code</c> is the error's name in the contract and never changes.
-/// The HTTP status is sufficient for clients that do not know the codes.
+/// Writes errors as problem details (RFC 9457). The <c>code</c> field is the name of the <c>ErrorCode</c> value and
+/// never changes. Clients that do not know these codes can rely on the HTTP status.
 /// </summary>
 internal static class Problems
 {
@@ -43,8 +43,8 @@ internal static class Problems
         ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Stopping
             or ErrorCode.StorageUnavailable or ErrorCode.Quarantined or ErrorCode.ReplicaBehind => StatusCodes.Status503ServiceUnavailable,
         ErrorCode.ConfigurationFull => StatusCodes.Status507InsufficientStorage,
-        // Not 503, which invites a retry. The caller must decide whether to retry a request that may have been applied
-        // (rule 15).
+        // Use 504 instead of 503, because clients often retry a 503 automatically. The request may have been applied,
+        // so the caller must decide whether to retry it (safety rule 15).
         ErrorCode.OutcomeUnknown or ErrorCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
         _ => StatusCodes.Status500InternalServerError,
     };
@@ -63,7 +63,7 @@ internal static class Problems
     }
 
     /// <summary>Writes an error response.</summary>
-    /// <param name="code">An error code of the contract, or a code that only a starting silo returns.</param>
+    /// <param name="code">The name of an <c>ErrorCode</c> value, or a code that only a starting silo returns.</param>
     public static Task WriteAsync(HttpContext context, string code, string detail, int status, string? leaderHint = null, ExceededQuota? quota = null)
     {
         ProblemJson problem = ProblemJson.Of(code, detail, status, leaderHint, quota);
@@ -76,7 +76,10 @@ internal static class Problems
         return Answers.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
-    /// <summary>Writes problem details into a response that has already started.</summary>
+    /// <summary>
+    /// Creates the problem details object for an error that is reported in the body of a response that has already
+    /// started.
+    /// </summary>
     public static ProblemJson ToJson(ErrorCode code, string detail) =>
         ProblemJson.Of(code.ToString(), string.IsNullOrEmpty(detail) ? ErrorText.Of(code) : detail, StatusOf(code), leaderHint: null, quota: null);
 

@@ -1,6 +1,9 @@
 namespace Coordinator.Server.Http;
 
-/// <summary>The response of a silo whose peers have not started yet: live, but not ready.</summary>
+/// <summary>
+/// Writes the responses of a silo whose Raft peers have not started yet. The liveness check succeeds, and all other
+/// requests get status 503.
+/// </summary>
 internal static class StartingAnswer
 {
     public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"

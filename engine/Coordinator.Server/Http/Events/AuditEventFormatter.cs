@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Formats the audit log as server-sent events, one per record, with the record number as the id. A client that
-/// reconnects with its last id resumes at the next record.
+/// Formats the audit log as server-sent events. Each audit record becomes one event whose id is the record number. A
+/// client that reconnects with the last id that it received resumes at the next record.
 /// </summary>
 internal sealed class AuditEventFormatter : IWatchEventFormatter
 {
@@ -13,7 +13,8 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
     public bool IsMidEvent => false;
 
     /// <summary>
-    /// Reads the watch from a request. Without a record number, the watch starts at the oldest retained record.
+    /// Creates an audit log watch from the parameters of an HTTP request. If the request has no record number, the
+    /// watch starts at the oldest retained record.
     /// </summary>
     public static Watch ReadWatch(HttpContext context, RequestFields fields)
     {

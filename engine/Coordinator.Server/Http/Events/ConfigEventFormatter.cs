@@ -5,8 +5,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Formats configuration changes as server-sent events, one per revision, with the revision as the id. An event ends
-/// only after all changes of its revision, so a client that has received an id has every change up to it.
+/// Formats configuration changes as server-sent events. Each revision becomes one event whose id is the revision
+/// number. An event contains all changes of its revision, so a client that has received an event has every change up to
+/// that revision.
 /// </summary>
 internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWatchEventFormatter
 {
@@ -17,7 +18,7 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
 
     public bool IsMidEvent => _revision != 0;
 
-    /// <summary>Reads the watch from a request.</summary>
+    /// <summary>Creates a configuration watch from the parameters of an HTTP request.</summary>
     public static Watch ReadWatch(HttpContext context, RequestFields fields, int groups, out ConfigEventFormatter events)
     {
         foreach (string name in ListingFields.Where(fields.Has))
@@ -50,7 +51,8 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
         else if (page.Events.Count == 0 && !IsMidEvent)
             WriteProgress(text, page.NextRevision - 1);
         _hasBegun = true;
-        // An event's data may span several lines, and JSON allows a line break between two values.
+        // Continue the unfinished event on a new "data:" line. This is valid because an event's data may span several
+        // lines, and JSON allows a line break between two values.
         if (IsMidEvent)
             text.Add("data: "u8);
         foreach (ConfigEvent change in page.Events)

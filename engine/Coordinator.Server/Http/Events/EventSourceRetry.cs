@@ -1,14 +1,14 @@
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Sends retryable errors to a browser's EventSource as a stream that ends immediately, which makes it reconnect.
-/// EventSource gives up permanently on a response that is not a stream.
+/// Reports a transient error to a browser's EventSource as an event stream that ends immediately, which makes the
+/// browser reconnect. A regular error response would make EventSource give up permanently.
 /// </summary>
 internal static class EventSourceRetry
 {
     /// <summary>
-    /// Returns whether the request comes from an EventSource and the error is transient. A client that also accepts
-    /// other content types can handle a status code.
+    /// Returns whether the request comes from an EventSource and the status code indicates a transient error. A client
+    /// that accepts content types other than an event stream is not treated as an EventSource.
     /// </summary>
     public static bool AppliesTo(HttpRequest request, int status) =>
         status is StatusCodes.Status429TooManyRequests or StatusCodes.Status503ServiceUnavailable
@@ -16,7 +16,8 @@ internal static class EventSourceRetry
         && HttpMethods.IsGet(request.Method)
         && EventStream.IsWanted(request);
 
-    /// <param name="problem">The problem details, which the page receives as the data of an "error" event.</param>
+    /// <summary>Writes an event stream that contains a single "error" event.</summary>
+    /// <param name="problem">The problem details, which the web page receives as the event's data.</param>
     public static Task WriteAsync(HttpContext context, ProblemJson problem)
     {
         ServerSentEventBuffer text = new();

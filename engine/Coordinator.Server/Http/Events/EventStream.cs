@@ -9,7 +9,8 @@ namespace Coordinator.Server.Http;
 /// client that stops reading for too long is disconnected.
 /// </summary>
 /// <param name="turns">
-/// Limits how many streams produce a chunk concurrently. It is not held while a client reads.
+/// A semaphore that limits how many streams format a chunk at the same time. It is not held while the stream waits for
+/// the client to read.
 /// </param>
 internal sealed class EventStream(
     HttpContext context, SemaphoreSlim turns, HttpInterfaceOptions options, TimeProvider time, ILogger logger)
@@ -30,9 +31,12 @@ internal sealed class EventStream(
         response.Headers["X-Accel-Buffering"] = "no";
     }
 
-    /// <summary>Sends chunks to the client.</summary>
-    /// <param name="pieces">Small chunks, so that a client that reads a large event slowly does not time out.</param>
-    /// <returns>False if the client was disconnected.</returns>
+    /// <summary>Sends chunks of event data to the client.</summary>
+    /// <param name="pieces">
+    /// The chunks. They must be small, because the write timeout applies to each chunk and a slow client must be able
+    /// to read a large event.
+    /// </param>
+    /// <returns>False if the client was disconnected because it stopped reading.</returns>
     public async Task<bool> SendAsync(IEnumerable<ReadOnlyMemory<byte>> pieces)
     {
         using IEnumerator<ReadOnlyMemory<byte>> next = pieces.GetEnumerator();
@@ -55,7 +59,7 @@ internal sealed class EventStream(
     }
 
     /// <summary>Produces the next chunk and starts writing it.</summary>
-    /// <returns>The write, or null if there are no more chunks.</returns>
+    /// <returns>The task of the pending write, or null if there are no more chunks.</returns>
     private async Task<Task?> BeginNextAsync(IEnumerator<ReadOnlyMemory<byte>> next, CancellationTokenSource timeout)
     {
         await turns.WaitAsync(context.RequestAborted);

@@ -6,15 +6,15 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the event streams of a silo's HTTP clients and enforces their configured maximum number. A stream that ends
-/// leaves no watch or buffer behind.
+/// Serves server-sent event streams to a silo's HTTP clients and enforces the limit on open streams. When a stream
+/// ends, its watch and buffers are released.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed class EventStreams(
     CheckedGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
-    // Sending a change to thousands of watchers takes seconds. Only a few streams do that work at a time, so that other
-    // requests do not queue behind all of them.
+    // Sending a change to thousands of watchers takes seconds. This semaphore lets only a few streams do that work at a
+    // time, so that other requests do not wait behind all the streams in the thread pool.
     private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
     private int _open;
 
@@ -24,7 +24,7 @@ internal sealed class EventStreams(
     /// </summary>
     public static long? LastEventId(HttpContext context, RequestFields fields)
     {
-        // The maximum value has no successor to resume from.
+        // Reject long.MaxValue, because the stream resumes at the id plus one, which would overflow.
         if (HttpQueries.TryReadNumber(context.Request.Headers["Last-Event-ID"], out long? last) && last != long.MaxValue)
             return last;
         fields.Refuse(
@@ -32,8 +32,12 @@ internal sealed class EventStreams(
         return null;
     }
 
-    /// <summary>Streams <paramref name="watch"/> until it ends, the client disconnects or the silo stops.</summary>
-    /// <param name="fields">The request's fields. The caller must not read any more of them.</param>
+    /// <summary>
+    /// Streams the events of <paramref name="watch"/> until the watch ends, the client disconnects or the silo stops.
+    /// </summary>
+    /// <param name="fields">
+    /// The request's fields. This method validates them, so read all other fields before calling it.
+    /// </param>
     public async Task ServeAsync(HttpContext context, Watch watch, RequestFields fields, IWatchEventFormatter formatter)
     {
         fields.ReadGroup(gateway.Groups);
@@ -69,7 +73,8 @@ internal sealed class EventStreams(
     {
         Caller caller = InterfaceServices.CallerOf(context);
         await using WatchReader pages = new(gateway, group, watch, caller, context.RequestAborted, stopping);
-        // Wait for the first page before sending the status, so that an invalid watch gets a regular error response.
+        // Wait for the first batch of watch events before sending the HTTP status, so that an invalid watch gets a
+        // regular error response.
         WatchPage first = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
         Answers.SetPositionHeaders(context, first.Position);
         if (first.Error != ErrorCode.Ok)
@@ -83,10 +88,10 @@ internal sealed class EventStreams(
             return;
         for (WatchPage? page = first; ; page = await pages.NextAsync(options.StreamSilenceMax, time))
         {
-            // Close the stream when its token expires or is revoked.
+            // Close the stream when the caller's access token expires or is revoked.
             if (!await caller.IsStillGoodAsync(context.RequestAborted))
                 page = new WatchPage { Error = ErrorCode.Unauthenticated, Message = Caller.Ended };
-            // Request the next page only after the client has read this page.
+            // Request the next batch of watch events only after the client has read the current batch.
             if (!await stream.SendAsync(PiecesOf(page, formatter)) || page is { Error: not ErrorCode.Ok })
                 return;
         }
@@ -100,8 +105,9 @@ internal sealed class EventStreams(
         if (page is null)
             text.AddComment();
         else if (!formatter.IsMidEvent)
-            // Inside an unfinished event, the error would be mistaken for the event's end. In that case the client
-            // drops the event and learns the reason when it reconnects.
+            // Send the error only between events, because inside an unfinished event it would be parsed as the end of
+            // that event. If the stream closes mid-event, the client discards the event and gets the error when it
+            // reconnects.
             text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, Problems.ToJson(page.Error, page.Message));
         return [text.TakePiece()];
     }

@@ -4,8 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Formats an election's leader as server-sent events: the current leader, then each change. An event's id is the log
-/// index that it reflects, so a client that reconnects with it never sees an older state.
+/// Formats the leader of an election as server-sent events. The first event reports the current leader, and each later
+/// event reports a change. An event's id is the Raft log index of the reported state, so a client that reconnects with
+/// that id never sees an older state.
 /// </summary>
 internal sealed class LeaderEventFormatter(string name, int groups) : IWatchEventFormatter
 {

@@ -7,12 +7,12 @@ using System.Text.Json.Serialization.Metadata;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Encodes server-sent events with one JSON object each. The output is taken in chunks, so the buffer never grows to
-/// the size of a large event.
+/// Encodes server-sent events that each contain one JSON object. The caller takes the output in chunks, so the buffer
+/// never grows to the size of a large event.
 /// </summary>
 internal sealed class ServerSentEventBuffer
 {
-    /// <summary>A chunk of this size is sent without waiting for more data.</summary>
+    /// <summary>The number of buffered bytes at which a chunk is sent without waiting for more data.</summary>
     private const int PieceBytes = 32 * 1024;
 
     private readonly ArrayBufferWriter<byte> _buffer = new(512);
@@ -44,8 +44,8 @@ internal sealed class ServerSentEventBuffer
     }
 
     /// <summary>
-    /// Creates a writer for this buffer. If a chunk is taken, the writer is usable again after
-    /// <see cref="ClearTaken"/>.
+    /// Creates a JSON writer that writes to this buffer. After a call to <see cref="TakePiece"/>, call
+    /// <see cref="ClearTaken"/> before using the writer again.
     /// </summary>
     public Utf8JsonWriter NewWriter()
     {
@@ -53,7 +53,9 @@ internal sealed class ServerSentEventBuffer
         return new Utf8JsonWriter(_buffer, Answers.WriterOptions);
     }
 
-    /// <summary>Frees the space of the taken chunk after it has been sent.</summary>
+    /// <summary>
+    /// Discards the chunk that <see cref="TakePiece"/> returned. Call this method after the chunk has been sent.
+    /// </summary>
     public void ClearTaken()
     {
         if (!_isTaken)
@@ -70,6 +72,6 @@ internal sealed class ServerSentEventBuffer
         Add("\n\n"u8);
     }
 
-    /// <summary>Adds a comment line as a keep-alive. Readers ignore it.</summary>
+    /// <summary>Adds a server-sent events comment line, which serves as a keep-alive. Clients ignore it.</summary>
     public void AddComment() => Add(":\n"u8);
 }

@@ -4,8 +4,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reads a watch one page at a time. A wait for a page can time out without losing the page. Disposal always ends the
-/// watch, even during a wait.
+/// Reads the events of a watch one batch at a time. A wait for the next batch can time out without losing that batch.
+/// Disposing of the reader always ends the watch, even during a wait.
 /// </summary>
 internal sealed class WatchReader : IAsyncDisposable
 {
@@ -18,7 +18,9 @@ internal sealed class WatchReader : IAsyncDisposable
     /// <param name="abandoned">
     /// Canceled when the client disconnects, which causes an <see cref="OperationCanceledException"/>.
     /// </param>
-    /// <param name="stopping">Canceled when the silo stops, which produces a final page with an error.</param>
+    /// <param name="stopping">
+    /// Canceled when the silo stops. The reader then returns a final batch that carries an error.
+    /// </param>
     public WatchReader(
         CheckedGateway gateway, int? group, Watch watch, Caller caller, CancellationToken abandoned, CancellationToken stopping)
     {
@@ -27,8 +29,8 @@ internal sealed class WatchReader : IAsyncDisposable
         _pages = gateway.WatchAsync(group, watch, caller, _ended.Token).GetAsyncEnumerator(CancellationToken.None);
     }
 
-    /// <summary>Waits for the next page. A page with an error is the last.</summary>
-    /// <returns>The page, or null on timeout, in which case the next call continues the wait.</returns>
+    /// <summary>Waits for the next batch of watch events. A batch that carries an error is the last one.</summary>
+    /// <returns>The batch, or null on timeout, in which case the next call continues the wait.</returns>
     public async Task<WatchPage?> NextAsync(TimeSpan patience, TimeProvider time)
     {
         _next ??= _pages.MoveNextAsync().AsTask();
@@ -59,7 +61,7 @@ internal sealed class WatchReader : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The cancellation was requested above.
+            // Expected, because this method canceled the watch above.
         }
         await _pages.DisposeAsync();
         _ended.Dispose();

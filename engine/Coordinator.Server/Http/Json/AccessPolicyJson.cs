@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Reads and writes the access policy as JSON. The output is valid input.</summary>
+/// <summary>
+/// The JSON form of the access policy. The JSON that the server returns can be sent back unchanged to set the policy.
+/// </summary>
 internal sealed record AccessPolicyJson(
     bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<BindingJson> Bindings, IEnumerable<JsonObject> Quotas)
 {
@@ -69,7 +71,7 @@ internal sealed record AccessPolicyJson(
         return [.. read];
     }
 
-    /// <summary>Returns the name of a permission or kind as it is written in a policy.</summary>
+    /// <summary>Returns the name of a permission or resource kind as it is written in an access policy.</summary>
     public static string NameOf<T>(T value)
         where T : struct, Enum => value.ToString().ToLowerInvariant();
 

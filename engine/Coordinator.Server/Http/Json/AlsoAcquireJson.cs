@@ -4,8 +4,8 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reads and writes the "also" field of an acquire and its response, which lists additional resources that are acquired
-/// atomically with the first.
+/// An element of the "also" field in an acquire request and its response. The field lists additional resources that are
+/// acquired atomically with the main resource.
 /// </summary>
 internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
 {

@@ -5,11 +5,16 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>How a key with its value is shown in answers.</summary>
-/// <remarks>Uses the writer directly, so that values are not copied and a watch can send them in pieces.</remarks>
+/// <summary>Serializes a configuration key and its value for HTTP responses.</summary>
+/// <remarks>
+/// This converter uses the JSON writer directly, so that values are not copied and a watch can send them in chunks.
+/// </remarks>
 internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
 {
-    /// <summary>The number of value bytes that are written at a time. Escaping expands them at most sixfold.</summary>
+    /// <summary>
+    /// The number of bytes of a configuration value that are written at a time. JSON escaping can make the output up to
+    /// six times as large.
+    /// </summary>
     private const int SegmentBytes = 8 * 1024;
 
     public override ConfigEntryJson Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
@@ -32,7 +37,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
     }
 
     /// <summary>
-    /// Writes one change of a key as a JSON object, and yields the chunks that it takes from <paramref name="text"/>.
+    /// Writes one change of a configuration key to <paramref name="text"/> as a JSON object, and yields a chunk
+    /// whenever enough output is buffered.
     /// </summary>
     public static IEnumerable<ReadOnlyMemory<byte>> ChangePieces(
         ServerSentEventBuffer text, SessionIdFormat sessions, ConfigEvent change, bool withPrevious)
@@ -95,8 +101,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
             json.WriteString("modifiedAt", modifiedAt);
         if (entry.SessionId != 0)
             json.WriteString("sessionId", sessions.Format(entry.SessionId));
-        // The content type is ignored. Valid UTF-8 is written as text, and anything else as Base64 under another
-        // property name.
+        // The value's content type does not affect the format. Valid UTF-8 is written as text in "value", and anything
+        // else is written as Base64 in "valueBase64".
         if (withValue && Utf8.IsValid(entry.Value.Span))
             json.WriteString("value", entry.Value.Span);
         else if (withValue)
@@ -104,6 +110,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
     }
 }
 
-/// <summary>A key in a response. A missing entry is serialized as JSON null.</summary>
+/// <summary>
+/// A configuration key and its value in an HTTP response. A missing entry is serialized as JSON null.
+/// </summary>
 [JsonConverter(typeof(ConfigJson))]
 internal sealed record ConfigEntryJson(SessionIdFormat Sessions, ConfigEntry? Entry, bool WithValue, bool IsHidden = false, bool IsFolder = false);

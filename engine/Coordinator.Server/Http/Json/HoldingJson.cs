@@ -4,7 +4,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Writes a lock, semaphore, election or lease as JSON properties, with its holders and its waiters in queue order.
+/// The JSON form of a lock, semaphore, election or lease, with its holders and with its waiters in queue order.
 /// </summary>
 internal sealed record HoldingJson(
     string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,
@@ -18,7 +18,9 @@ internal sealed record HoldingJson(
         _ => "lease",
     };
 
-    /// <summary>Returns the kind with the given name, or null if there is none.</summary>
+    /// <summary>
+    /// Parses the name of a resource kind, such as "lock" or "lease". Returns null if the name is unknown.
+    /// </summary>
     public static HoldingKind? KindOf(string name)
     {
         foreach (HoldingKind kind in Enum.GetValues<HoldingKind>())
@@ -37,7 +39,9 @@ internal sealed record HoldingJson(
         info.Kind == HoldingKind.Lease ? null : info.Waiters.Select(waiter => WaiterJson.Of(sessions, info.Kind, waiter)),
         JsonFormat.OmitZero(info.WaitersLeftOut));
 
-    /// <summary>The remaining time of a wait: a number of seconds, or the string "unbounded".</summary>
+    /// <summary>
+    /// Formats the time until a waiting request times out, as a number of seconds or as the string "unbounded".
+    /// </summary>
     public static JsonValue Remaining(long remainingUs) =>
         remainingUs < 0 ? JsonValue.Create(HoldingResource.Unbounded) : JsonValue.Create(JsonFormat.Seconds(remainingUs));
 
@@ -59,7 +63,8 @@ internal sealed record HolderJson(
         SessionMetadata: kind != HoldingKind.Lease ? holder.SessionMetadata : null,
         RemainingSeconds: holder.RemainingUs >= 0 ? JsonFormat.Seconds(holder.RemainingUs) : null,
         Holds: holder.Holds > 1 ? holder.Holds : null,
-        // The floor of an exclusive grant equals its token and is omitted.
+        // The token floor is the lowest fencing token that was still held when this grant was made. It is omitted if it
+        // equals the grant's own token, as it does for an exclusive lock.
         Floor: holder.Floor != 0 && holder.Floor != holder.Token ? holder.Floor : null,
         ReleaseRequested: holder.ReleaseRequested ? holder.ReleaseReason : null,
         ReleaseRequestedSeconds: holder.ReleaseRequested ? JsonFormat.Seconds(holder.ReleaseRequestedUs) : null,

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Writes a scheduled job as JSON properties: its schedule, its runs and the instances that can run it.
+/// The JSON form of a scheduled job, with its schedule, its runs and the application instances that can run it.
 /// </summary>
 internal sealed record JobJson(
     string Name, string Schedule, long ScheduleVersion, DateTimeOffset? ScheduleSince, bool Paused, DateTimeOffset? DueAfter, DateTimeOffset? NextDueAt,

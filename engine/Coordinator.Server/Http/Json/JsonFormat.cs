@@ -2,19 +2,26 @@ using System.Globalization;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Converts ids, durations and times to the values that responses contain.</summary>
+/// <summary>Converts ids, durations and times to their representation in JSON responses.</summary>
 internal static class JsonFormat
 {
-    /// <summary>Writes an id as a string, because it has 64 bits and some JSON parsers keep only 53.</summary>
+    /// <summary>
+    /// Formats an id as a string, because ids have 64 bits and some JSON parsers preserve only 53 bits of a number.
+    /// </summary>
     public static string Id(long id) => id.ToString(CultureInfo.InvariantCulture);
 
     public static decimal Seconds(long microseconds) => microseconds / 1_000_000m;
 
-    /// <summary>Writes a time property.</summary>
-    /// <param name="unixMs">The time, or 0 to omit the property because no time was recorded.</param>
+    /// <summary>Converts Unix milliseconds to the value of a JSON time property.</summary>
+    /// <param name="unixMs">
+    /// The time, or 0 if no time was recorded. For 0, the result is null and the property is omitted.
+    /// </param>
     public static DateTimeOffset? Time(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
-    /// <summary>The age of an event. Log time pauses without a leader, so the time of day takes precedence.</summary>
+    /// <summary>
+    /// Returns the age of an event in seconds. The wall clock time of the event is used if it was recorded, because an
+    /// age in log time does not grow while the group has no leader.
+    /// </summary>
     public static decimal SecondsAgo(long unixMs, long agoUs) =>
         Seconds(unixMs == 0 ? agoUs : Math.Max(0, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() - unixMs) * 1000);
 

@@ -3,8 +3,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Quotas as JSON: of the access policy, what there is, and the one that a request would have exceeded.</summary>
-/// <remarks>Limits and usage are not records, because the quota kinds are their property names.</remarks>
+/// <summary>
+/// Converts quotas to and from JSON. It handles the quota definitions in the access policy and the current usage of
+/// quotas.
+/// </summary>
+/// <remarks>
+/// Limits and usage are built as JSON objects instead of C# records, because their property names are the names of the
+/// quota kinds.
+/// </remarks>
 internal static class QuotaJson
 {
     private static readonly QuotaKind[] Kinds = Enum.GetValues<QuotaKind>();
@@ -37,7 +43,7 @@ internal static class QuotaJson
         return json;
     }
 
-    /// <summary>Writes the usage of a quota.</summary>
+    /// <summary>Converts the current usage of a quota to JSON.</summary>
     /// <param name="watchesOf">Returns the number of watches that an identity has open on this silo.</param>
     public static JsonObject Of(QuotaUse use, Func<string, int> watchesOf)
     {

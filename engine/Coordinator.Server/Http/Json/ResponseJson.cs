@@ -3,12 +3,12 @@ using System.Text.Json.Serialization;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// The generated serializers of all responses and events. The parameters of a record define the names and the order
-/// of its JSON properties, so renaming one changes the HTTP API. A null property is omitted unless it has JsonIgnore
-/// with the condition Never.
+/// The source-generated JSON serializers for all HTTP responses and events. The parameters of each response record
+/// define the names and the order of its JSON properties, so renaming a parameter changes the HTTP API. A null property
+/// is omitted unless it has JsonIgnore with the condition Never.
 /// </summary>
 /// <remarks>
-/// Serialization-only mode does not support properties of type object or converters on properties.
+/// The serialization-only generation mode does not support properties of type object or converters on properties.
 /// </remarks>
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -27,7 +27,7 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(VersionJson))]
 internal sealed partial class ResponseJson : JsonSerializerContext;
 
-// The records below are shared by several resources. Each operation sets the properties that apply to it.
+// The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
 internal sealed record SessionResultJson(
     string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
     IEnumerable<HoldingJson>? WaitsFor = null);

@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Writes a session as JSON properties.</summary>
+/// <summary>The JSON form of a client session.</summary>
 internal sealed record SessionJson(
     string SessionId, decimal TtlSeconds, decimal RemainingSeconds, decimal AgeSeconds, string Metadata, string Caller, IEnumerable<string> Locks,
     int Waiting, IEnumerable<SessionHoldingJson>? Holdings = null, IEnumerable<SessionWaitJson>? WaitsFor = null)
@@ -12,7 +12,10 @@ internal sealed record SessionJson(
         sessions.Format(session.SessionId), JsonFormat.Seconds(session.TtlUs), JsonFormat.Seconds(session.RemainingUs), JsonFormat.Seconds(session.AgeUs),
         session.Metadata, session.Caller, session.Locks, session.Waiting);
 
-    /// <summary>Writes the session's grants and waits. Used only in responses about a single session.</summary>
+    /// <summary>
+    /// Converts a session to JSON, including the resources that it holds and waits for. This form is used only in
+    /// responses about a single session.
+    /// </summary>
     public static SessionJson WithHoldings(SessionIdFormat sessions, SessionInfo session) => Of(sessions, session) with
     {
         Holdings = session.Holdings.Select(holding => new SessionHoldingJson(

@@ -10,7 +10,7 @@ internal sealed record StatusJson(
     bool Ready, IEnumerable<GroupStatusJson> Groups, DurabilityJson? Durability, DatabaseJson? Database, UpgradeJson? Upgrade, IEnumerable<SiloJson>? Silos,
     string Program, IEnumerable<WarningJson>? Warnings)
 {
-    /// <summary>Writes the list of silos.</summary>
+    /// <summary>Creates the response of /v1/status from the status of all Raft groups.</summary>
     /// <param name="warnings">This silo's warnings.</param>
     public static StatusJson Of(GroupStatus[] groups, bool ready, IReadOnlyList<SiloWarning>? warnings)
     {
@@ -25,15 +25,15 @@ internal sealed record StatusJson(
     }
 
     /// <summary>
-    /// Returns the group that tolerates the fewest failures, which determines the cluster's durability. Unknown
-    /// durability counts as the weakest.
+    /// Returns the Raft group that tolerates the fewest failures, because that group determines the cluster's
+    /// durability. A group whose durability is unknown counts as the weakest.
     /// </summary>
     public static GroupStatus WeakestOf(GroupStatus[] groups) =>
         groups.MinBy(group => group.Durability?.FaultsTolerated ?? int.MinValue)!;
 
     /// <summary>
-    /// Writes the lowest feature level of all groups, because an interrupted confirmation may have reached only some of
-    /// them.
+    /// Returns the cluster's upgrade status, based on the lowest feature level of all groups. The levels can differ if
+    /// the confirmation of an upgrade was interrupted before it reached every group.
     /// </summary>
     private static UpgradeJson? UpgradeOf(GroupStatus[] groups)
     {
@@ -54,9 +54,10 @@ internal sealed record StatusJson(
             ToJson(silo.Link == "self" ? warnings : silo.Report?.Warnings)));
     }
 
-    /// <summary>Writes a group's status.</summary>
+    /// <summary>Converts a Raft group's status to JSON.</summary>
     /// <param name="isCompact">
-    /// True if there are several groups, to omit details that /v1/groups/{group}/peers provides.
+    /// True to omit the peer details that /v1/groups/{group}/peers provides. It is set when the cluster has several
+    /// groups.
     /// </param>
     private static GroupStatusJson ToJson(GroupStatus status, bool isCompact) => new(
         status.Group, JsonFormat.OmitZero(status.LeaderId), status.Term, status.CommitIndex, status.Revision, status.Sessions, status.Voters,

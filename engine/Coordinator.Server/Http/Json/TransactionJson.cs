@@ -20,7 +20,9 @@ internal static class TransactionJson
         return transaction;
     }
 
-    /// <summary>Reads a list of operations in the format of a transaction's branches.</summary>
+    /// <summary>
+    /// Reads a list of configuration operations, in the format of a transaction's "then" and "else" fields.
+    /// </summary>
     public static List<ConfigOperation> ReadOperations(RequestFields fields, string name) =>
         [.. fields.List(name).Select(operation => Checked(fields, operation, ReadOperation(operation)))];
 
@@ -44,7 +46,8 @@ internal static class TransactionJson
                 _ => CompareRelation.Equal,
             },
         };
-        // A second compare target stays unread, so validation rejects it.
+        // Only one of these fields is read. If the request has a second one, that field stays unread and validation
+        // rejects it as unknown.
         if (fields.Has("version"))
         {
             compare.Version = fields.NonNegativeNumber("version") ?? 0;
@@ -68,7 +71,7 @@ internal static class TransactionJson
         else
         {
             fields.Refuse(ErrorCode.InvalidRequest,
-                "A compare must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
+                "Each entry in \"compare\" must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
         }
 
         return compare;
@@ -104,7 +107,7 @@ internal static class TransactionJson
         if (ReadValue(fields) is { } value)
             put.Value = value;
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "A put requires \"value\" (text) or \"valueBase64\".");
+            fields.Refuse(ErrorCode.InvalidRequest, "A \"put\" operation requires \"value\" (text) or \"valueBase64\".");
         return put;
     }
 

@@ -5,8 +5,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reads the "revision" or "at" field of a request for earlier settings. A time is resolved to the revision that was
-/// current then, which a response header reports.
+/// Reads the "revision" or "at" field of a request for past configuration values. A time in "at" is resolved to the
+/// revision that was current at that time, and a response header reports that revision.
 /// </summary>
 internal static class AtRevision
 {
@@ -14,8 +14,12 @@ internal static class AtRevision
 
     /// <summary>Determines the requested revision.</summary>
     /// <param name="prefix">The prefix of the requested keys.</param>
-    /// <param name="isKey">Whether <paramref name="prefix"/> is a single key, which then determines the group.</param>
-    /// <returns>The revision, 0 if neither field is present, or null if an error response has been written.</returns>
+    /// <param name="isKey">
+    /// Whether <paramref name="prefix"/> is a single key. If so, the key determines the Raft group to query.
+    /// </param>
+    /// <returns>
+    /// The revision, 0 if the request has neither "revision" nor "at", or null if an error response has been written.
+    /// </returns>
     public static async Task<long?> ReadAsync(HttpContext context, CheckedGateway gateway, RequestFields fields, string prefix, bool isKey = false)
     {
         bool isBoth = fields.Has("at") && fields.Has("revision");

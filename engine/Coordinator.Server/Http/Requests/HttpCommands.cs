@@ -7,10 +7,10 @@ namespace Coordinator.Server.Http;
 internal static class HttpCommands
 {
     /// <summary>
-    /// Creates a command with the session id and request id from the fields. If both are present, a retry receives the
-    /// original response (rule 14).
+    /// Creates a command with the session id and request id from the request's fields. If both ids are present, a retry
+    /// is not executed again and receives the original response (safety rule 14).
     /// </summary>
-    /// <param name="groups">The number of groups in the cluster.</param>
+    /// <param name="groups">The number of Raft groups in the cluster.</param>
     public static Command NewCommand(RequestFields fields, bool sessionRequired, int groups)
     {
         Command command = new()
@@ -19,7 +19,8 @@ internal static class HttpCommands
             RequestId = fields.PositiveNumber("requestId"),
             AnsweredBelow = fields.PositiveNumber("answeredBelow"),
         };
-        // Without this check, the caller would wrongly assume that retries are deduplicated.
+        // Reject a request id without a session. Otherwise, the caller would wrongly assume that retries are
+        // deduplicated.
         if (command.SessionId == 0 && (command.RequestId > 0 || command.AnsweredBelow > 0))
             fields.Refuse(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
         if (command.AnsweredBelow > command.RequestId)
@@ -42,8 +43,8 @@ internal static class HttpCommands
         return null;
     }
 
-    /// <summary>Executes the command and sets the position headers.</summary>
-    /// <param name="fields">The request's fields, which may specify its group.</param>
+    /// <summary>Executes the command and sets the response headers that report the Raft log position.</summary>
+    /// <param name="fields">The request's fields, which may specify the Raft group.</param>
     /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<CommandAnswer?> ExecuteAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields)
@@ -78,8 +79,8 @@ internal static class HttpCommands
     }
 
     /// <summary>
-    /// Executes a waiting acquire. If the caller's credential becomes invalid, the wait is canceled as if the caller
-    /// had disconnected.
+    /// Executes an acquire request that may wait. If the caller's credential becomes invalid, the wait is canceled as
+    /// if the caller had disconnected.
     /// </summary>
     private static async Task<CommandAnswer> WaitWhileGoodAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)

@@ -8,7 +8,10 @@ namespace Coordinator.Server.Http;
 /// <summary>Executes the queries of HTTP requests.</summary>
 internal static class HttpQueries
 {
-    /// <summary>Reads the fields that all queries share, executes the query and sets the position headers.</summary>
+    /// <summary>
+    /// Reads the fields that all queries share, executes the query, and sets the response headers that report the Raft
+    /// log position.
+    /// </summary>
     /// <param name="showsSecrets">False if the response will not include the values of secret keys.</param>
     /// <returns>The response, or null if an error response has been written.</returns>
     public static async Task<QueryAnswer?> ExecuteAsync(
@@ -32,8 +35,8 @@ internal static class HttpQueries
     }
 
     /// <summary>
-    /// Reads the X-Raft-Index header. A caller that sends the index of an earlier response never reads an older state
-    /// (rule 23).
+    /// Reads the X-Raft-Index request header. A caller that sends the index from an earlier response never reads a
+    /// state that is older than that response (safety rule 23).
     /// </summary>
     public static long SeenIndex(HttpContext context, RequestFields fields) =>
         TryReadNumber(context.Request.Headers[Answers.IndexHeader], out long? index)

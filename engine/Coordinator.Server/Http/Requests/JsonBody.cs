@@ -65,7 +65,8 @@ internal static class JsonBody
         }
         catch (InvalidOperationException)
         {
-            // The JSON reader throws this for an escape that is not a character, such as \ud800.
+            // The JSON reader throws this exception for an escape sequence that is not a valid character, such as the
+            // lone surrogate \ud800.
             return new RequestRefusal(ErrorCode.InvalidRequest, "The request body contains a string that is not valid Unicode.");
         }
     }

@@ -6,8 +6,9 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Detects whether a JSON body is UTF-8 or UTF-16, with or without a byte order mark. The bytes are unambiguous,
-/// because JSON begins with an ASCII character and contains no NUL. The declared charset is only validated.
+/// Detects whether a JSON body is UTF-8 or UTF-16, with or without a byte order mark. The first bytes identify the
+/// encoding, because JSON begins with an ASCII character and contains no NUL. The charset in the Content-Type header
+/// must be a supported one, but it does not affect decoding.
 /// </summary>
 internal static class JsonEncoding
 {

@@ -1,9 +1,9 @@
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Counts long-running HTTP requests: waiting acquires and event streams. Each occupies a connection, so they are
-/// limited to less than the silo's connection limit. That leaves room for releases and keep-alives. This type is
-/// thread-safe.
+/// Counts and limits long-running HTTP requests, which are event streams and acquire requests that wait. Each of them
+/// occupies a connection. Their limit is lower than the silo's connection limit, so that connections remain for
+/// releases and keep-alives. This type is thread-safe.
 /// </summary>
 internal sealed class LastingRequests(int connectionsMax)
 {

@@ -4,8 +4,9 @@ using System.Text;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Decodes percent-encoded text in a request target, strictly and only once. Incomplete escapes and invalid UTF-8,
-/// including overlong forms, are rejected, so that two targets never map to the same name by accident.
+/// Strictly decodes percent-encoded text in a request URL. The text is decoded only once. Incomplete escapes and
+/// invalid UTF-8, including overlong forms, are rejected, so that two URLs never map to the same resource name by
+/// accident.
 /// </summary>
 internal static class PercentEncoding
 {

@@ -4,10 +4,13 @@ using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>The preconditions of a PUT or DELETE of a key. A value of 0 means that the key must not exist.</summary>
+/// <summary>
+/// The preconditions of a PUT or DELETE request for a configuration key. An expected version or revision of 0 means
+/// that the key must not exist.
+/// </summary>
 /// <remarks>
-/// They come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or from the
-/// fields expectedVersion and expectedRevision.
+/// The preconditions come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or
+/// from the fields expectedVersion and expectedRevision.
 /// </remarks>
 internal readonly record struct Preconditions(long? Version, long? ModifyRevision)
 {
@@ -43,7 +46,8 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
         return default;
     }
 
-    // "*" and lists are not supported, because the group compares against a single revision.
+    // If-Match with "*" or with a list of ETags is not supported, because a write can be conditional on only one
+    // revision.
     private static long? RevisionOf(string? tag) =>
         tag is ['"', .. var digits, '"']
         && long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision > 0

@@ -28,7 +28,8 @@ internal static class RequestBody
                 foreach (ReadOnlyMemory<byte> segment in read.Buffer)
                     body.Write(segment.Span);
             }
-            // Consume the bytes instead of only examining them, because HTTP/2 flow control depends on consumed bytes.
+            // Mark the bytes as consumed instead of only as examined, because HTTP/2 flow control lets the client send
+            // more only after bytes are consumed.
             reader.AdvanceTo(read.Buffer.End);
             if (tooLarge)
                 return null;
@@ -45,7 +46,8 @@ internal static class RequestBody
         }
         catch (IOException e) when (e.InnerException is OverflowException)
         {
-            // Kestrel reports an overflowing chunk size this way. It reports all other framing errors as a bad request.
+            // Kestrel throws IOException when a chunk size overflows. Convert it to BadHttpRequestException, which
+            // Kestrel throws for all other framing errors.
             throw new BadHttpRequestException(e.Message, StatusCodes.Status400BadRequest, e);
         }
     }

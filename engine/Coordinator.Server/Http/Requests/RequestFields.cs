@@ -6,19 +6,23 @@ namespace Coordinator.Server.Http;
 internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
 
 /// <summary>The value of one request field.</summary>
-/// <param name="Text">The string, the number's digits as sent, or "true" or "false".</param>
-/// <param name="Items">The elements of a list of objects.</param>
-/// <param name="Texts">The elements of a list of strings. An empty list is valid as either kind.</param>
+/// <param name="Text">
+/// The value as text: the string itself, the digits of a number as sent, or "true" or "false".
+/// </param>
+/// <param name="Items">The elements, if the value is a list of objects.</param>
+/// <param name="Texts">
+/// The elements, if the value is a list of strings. An empty list is valid as either kind of list.
+/// </param>
 internal readonly record struct RequestField(
     FieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
 
 /// <summary>The named fields of one request, from its JSON body or query string.</summary>
 /// <remarks>
-/// Only the first error is kept, and values that are read after it must not be used. If <see cref="Validate"/> returns
-/// null, every field was known, of the right type and in range.
+/// Only the first validation error is kept, and values that are read after an error must not be used. If
+/// <see cref="Validate"/> returns null, every field was known, of the right type and in range.
 /// </remarks>
 /// <param name="untyped">
-/// Whether all values are text, as in a query string, so that digits are accepted as a number.
+/// Whether all values are text, as in a query string. If true, a string of digits is accepted as a number.
 /// </param>
 internal sealed class RequestFields(Dictionary<string, RequestField> fields, bool untyped)
 {
@@ -26,14 +30,14 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     private string _groupNamedBy = "";
 
     /// <summary>
-    /// The group that the request specifies through a session id or the "group" field, or null if the names in the
-    /// request determine it.
+    /// The Raft group that the request specifies through a session id or the "group" field. Null if the group is
+    /// derived from the resource names or keys in the request.
     /// </summary>
     public int? RequestedGroup { get; private set; }
 
     /// <summary>
-    /// Returns the first error, an error for an unread field, or null if the request is valid. Call this after reading
-    /// all fields.
+    /// Returns the first validation error, or null if the request is valid. A field that has not been read is reported
+    /// as unknown, so call this method after reading all fields.
     /// </summary>
     public RequestRefusal? Validate()
     {
@@ -56,7 +60,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
     }
 
-    /// <summary>Reads a session id, which also determines the group.</summary>
+    /// <summary>Reads a session id and sets <see cref="RequestedGroup"/> to the session's Raft group.</summary>
     /// <param name="groups">The number of groups in the cluster.</param>
     /// <returns>The id, or 0 if an optional field is missing.</returns>
     public long Session(string name, bool required, int groups)
@@ -69,7 +73,10 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         return session.Id;
     }
 
-    /// <summary>Reads the "group" field, for requests that have no name to determine the group.</summary>
+    /// <summary>
+    /// Reads the "group" field, which selects the Raft group for a request that has no resource name or key to derive
+    /// the group from.
+    /// </summary>
     public void ReadGroup(int groups)
     {
         if (NonNegativeNumber("group") is not { } group)
@@ -80,7 +87,9 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             Refuse(ErrorCode.InvalidRequest, groups == 1 ? "\"group\" must be 0 because the cluster has only one group." : $"\"group\" must be from 0 to {groups - 1}.");
     }
 
-    /// <summary>Assigns the request to a group, and rejects it if it already specifies another group.</summary>
+    /// <summary>
+    /// Assigns the request to a Raft group. The request is rejected if it was already assigned to a different group.
+    /// </summary>
     /// <param name="by">The part of the request that specifies the group, for the error message.</param>
     public void RequireGroup(int group, string by)
     {
@@ -168,7 +177,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     /// <summary>Returns whether the field is present, without marking it as read.</summary>
     public bool Has(string name) => fields.ContainsKey(name);
 
-    /// <summary>Reads the "kind" field of a grant.</summary>
+    /// <summary>Reads the "kind" field, which is "lock", "semaphore", "election" or "lease".</summary>
     /// <returns>The kind, or null if the field is missing.</returns>
     public HoldingKind? Kind()
     {

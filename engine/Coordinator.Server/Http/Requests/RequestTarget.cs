@@ -3,10 +3,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>The path and query of a request, parsed from its raw target.</summary>
+/// <summary>The path and query of a request, parsed from the raw URL in the request line.</summary>
 /// <remarks>
-/// ASP.NET Core's own path collapses "a/../b" and decodes some escapes, both of which would change names. The segments
-/// are exactly the text that was sent between the slashes, after the path base.
+/// <c>HttpRequest.Path</c> is not used, because it collapses "a/../b" and decodes some escapes, which would change
+/// resource names. The segments are exactly the text that was sent between the slashes, after the path base.
 /// </remarks>
 internal sealed class RequestTarget
 {
@@ -26,8 +26,8 @@ internal sealed class RequestTarget
     public string Query { get; }
 
     /// <summary>
-    /// Returns the request's target. It is parsed on first use and cached until the request is mapped to another
-    /// branch.
+    /// Returns the parsed path and query of the request. The result is cached until the request's path base changes,
+    /// which happens when the request enters a pipeline branch.
     /// </summary>
     public static RequestTarget Of(HttpContext context)
     {
@@ -61,11 +61,12 @@ internal sealed class RequestTarget
     }
 
     /// <summary>
-    /// Removes the path base from the segments. The target may contain only the end of the base, if a proxy stripped
-    /// the first segments and the application restored them in the path base.
+    /// Removes the path base from the start of the segments. The segments may contain only the end of the path base, if
+    /// a proxy stripped the beginning and the application added it back to the path base.
     /// </summary>
     /// <returns>
-    /// The remaining segments, or all segments if no part of the base matches, in which case no route matches either.
+    /// The remaining segments. If no part of the path base matches, all segments are returned, and no route will match
+    /// them.
     /// </returns>
     private static string[] Behind(PathString pathBase, string[] segments)
     {
@@ -83,8 +84,8 @@ internal sealed class RequestTarget
         return segments;
     }
 
-    // A proxy sends the target in absolute form, "http://host/path". Kestrel has already compared the host with the
-    // Host header.
+    // A proxy may send the request URL in absolute form ("http://host/path"). The host part can be dropped, because
+    // Kestrel has already compared it with the Host header.
     private static ReadOnlySpan<char> PathOf(ReadOnlySpan<char> target)
     {
         int scheme = target.IndexOf("://");

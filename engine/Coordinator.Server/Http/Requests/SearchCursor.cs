@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// The position at which a search resumes: a group and the last name returned from it. Callers receive it as
-/// GROUP:KIND:NAME and send it back unchanged.
+/// The position at which a search resumes, which consists of a Raft group and the last name that was returned from that
+/// group. Callers receive the cursor as GROUP:KIND:NAME and send it back unchanged.
 /// </summary>
 internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string Name)
 {

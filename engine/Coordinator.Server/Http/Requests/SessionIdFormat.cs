@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// The format of session ids over HTTP. An id is unique only within its group, so a cluster with several groups
-/// prefixes the group number ("3-1234"). A cluster with one group uses the plain id ("1234").
+/// The format of session ids over HTTP. A session id is unique only within its Raft group. In a cluster with several
+/// groups, the id is therefore prefixed with the group number ("3-1234"). A cluster with one group uses the plain id
+/// ("1234").
 /// </summary>
 internal readonly record struct SessionIdFormat(int Groups, int Group)
 {

@@ -30,17 +30,19 @@ internal sealed class AccessResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Writes the policy to all groups. The first group assigns the version, and the other groups store the same
-    /// policy.
+    /// Writes the access policy to all Raft groups. The first group assigns the policy's version, and the other groups
+    /// store the policy with that version.
     /// </summary>
     /// <remarks>
-    /// If a group has a later version, from a concurrent writer or a backup, the policy is sent to all groups again
-    /// with a higher version. All groups therefore converge. The request is safe to retry.
+    /// A group may already have a later version, from a concurrent writer or a restored backup. In that case the policy
+    /// is sent to all groups again with a higher version, so that all groups end up with the same policy. The request
+    /// is safe to retry.
     /// </remarks>
     private async Task PutAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
-        // The field has the same name as in a GET response, so that a caller can edit the response and send it back.
+        // The expected version uses the same field name as the GET response, so that a caller can edit that response
+        // and send it back.
         long? expected = fields.NonNegativeNumber("version");
         PutAccessPolicy put = new() { Policy = AccessPolicyJson.Read(fields) };
         if (expected is { } version)
@@ -50,7 +52,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
             await Problems.WriteAsync(context, refusal);
             return;
         }
-        // An invalid policy skips this check, so that the group reports the validation error.
+        // Check that all groups support quotas. Skip the check for an invalid policy, so that the caller gets the
+        // validation error instead.
         if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRefusalAsync(context) is { } notYet)
         {
             await Problems.WriteAsync(context, notYet.Error, notYet.Message);
@@ -59,8 +62,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
         int group = 0, taken = 0;
         while (group < gateway.Groups)
         {
-            // After the first group has the policy, finish even if the caller disconnects. The quota is charged once
-            // for all groups.
+            // Once the first group has stored the policy, continue even if the caller disconnects. Only the first
+            // command counts against the caller's request quota.
             CommandAnswer answer = await gateway.ExecuteAsync(
                 group, new Command { PutAccessPolicy = put.Clone() }, InterfaceServices.CallerOf(context),
                 taken == 0 ? context.RequestAborted : CancellationToken.None, isCounted: taken == 0);
@@ -93,8 +96,9 @@ internal sealed class AccessResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Checks that every group's feature level supports quotas. A leader that runs an earlier version would silently
-    /// drop the policy's quotas. A group at the required level has no such member (rule 25).
+    /// Checks that every group's feature level supports quotas, and returns an error if one does not. A leader that
+    /// runs an earlier server version would silently drop the policy's quotas. The required feature level guarantees
+    /// that no member of the group runs such a version (safety rule 25).
     /// </summary>
     private async Task<ClusterAnswer?> FindQuotaRefusalAsync(HttpContext context)
     {
@@ -133,8 +137,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Returns the caller's identity and permissions. The permissions come from the group and are omitted if the query
-    /// fails.
+    /// Responds with the caller's identity and permissions. The permissions are queried from the first Raft group and
+    /// are omitted if that query fails.
     /// </summary>
     private async Task DescribeCallerAsync(HttpContext context)
     {

@@ -7,8 +7,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, to its
-/// creator. The cluster stores only its hash.
+/// Serves /v1/access/tokens, which creates, lists and revokes access tokens. A token is returned only once, in the
+/// response to the request that creates it. The cluster stores only the token's hash.
 /// </summary>
 internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {

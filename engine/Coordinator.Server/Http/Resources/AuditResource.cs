@@ -4,8 +4,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves <c>/v1/audit</c> (the changes recorded in the log) and <c>/v1/audit/refusals</c> (the requests that this silo
-/// rejected).
+/// Serves <c>/v1/audit</c>, which lists the changes in the audit log, and <c>/v1/audit/refusals</c>, which lists the
+/// requests that this silo rejected.
 /// </summary>
 internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refusals, EventStreams streams)
 {
@@ -38,7 +38,8 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refus
     }
 
     /// <summary>
-    /// Lists this silo's rejections after the group has confirmed that the caller is allowed to read the audit log.
+    /// Lists the requests that this silo has rejected. The caller must have the administer permission, which is checked
+    /// by the first Raft group.
     /// </summary>
     private async Task ListRefusalsAsync(HttpContext context, RequestTarget target)
     {

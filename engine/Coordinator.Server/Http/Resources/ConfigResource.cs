@@ -7,8 +7,8 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/config: list, watch, get, put, delete, compact and rollback. The path after /v1/config/ is the key, and
-/// the raw body is the value.
+/// Serves /v1/config, which lists, watches, reads, writes and deletes configuration keys, compacts their history and
+/// rolls them back. The path after /v1/config/ is the key, and the raw body is the value.
 /// </summary>
 internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams)
 {
@@ -37,7 +37,8 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
-        // Require an explicit empty prefix, so that omitting the field cannot roll back all keys by accident.
+        // The prefix is required even if it is empty, so that a caller who omits the field cannot roll back all keys by
+        // accident.
         if (!fields.Has("prefix"))
             fields.Refuse(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
         command.RollBackConfig = new RollBackConfig
@@ -125,7 +126,8 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(answer.Position).Format(entry.SessionId);
         if (EntityTag.TryAnswerNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
             return;
-        // The native client can store any text as the content type, including text that is not a valid header value.
+        // The .NET client can store any text as the content type, including text that is not a valid header value. Use
+        // the default content type in that case.
         context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
         await Answers.WriteBodyAsync(context, entry.Value.Memory);
     }

@@ -4,8 +4,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/forced-releases, which lists the grants that were forcibly released, with the caller and the reason,
-/// oldest first.
+/// Serves /v1/forced-releases, which lists the locks and other resources that were forcibly released, oldest first.
+/// Each record includes the caller that forced the release and the reason.
 /// </summary>
 internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
 {

@@ -9,8 +9,8 @@ using Google.Protobuf;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/groups/{group}, which lists, adds and removes peers and transfers leadership, and /v1/confirm-upgrade,
-/// which applies to all groups.
+/// Serves the administration routes. The routes under /v1/groups/{group} list, add and remove the peers of a Raft group
+/// and transfer its leadership. The route /v1/confirm-upgrade applies to all groups.
 /// </summary>
 internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
@@ -87,7 +87,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     }
 
     /// <summary>
-    /// Confirms the upgrade in each group in turn and stops at the first error. The request is safe to retry.
+    /// Confirms the upgrade by raising the feature level of each Raft group, one group at a time. It stops at the first
+    /// error. The request is safe to retry.
     /// </summary>
     private async Task ConfirmAsync(HttpContext context, RequestTarget target)
     {
@@ -106,7 +107,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
 
     /// <summary>Validates and executes an administration request.</summary>
     /// <param name="target">
-    /// The target, whose query must be empty, or null if <paramref name="fields"/> came from the query.
+    /// The request URL, whose query string must be empty. Pass null if <paramref name="fields"/> was read from the
+    /// query string.
     /// </param>
     /// <returns>The response, or null if an error response has been written.</returns>
     private async Task<ClusterAnswer?> ExecuteAsync(
@@ -139,7 +141,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
             new PeerJson(peer.PeerId, peer.Role, peer.State, peer.Silo, peer.AppliedIndex, peer.LastIndex, JsonFormat.OmitEmpty(peer.Detail))));
 
     /// <summary>
-    /// Returns the peer's current role. A retried request may find that the learner has been promoted.
+    /// Returns the current role of the peer that was added. A new peer starts as a learner, but a retried request may
+    /// find that the peer has since become a voter.
     /// </summary>
     private static string RoleOf(ClusterAnswer answer) =>
         answer.Group?.Peers.FirstOrDefault(peer => peer.PeerId == answer.PeerId)?.Role ?? "learner";

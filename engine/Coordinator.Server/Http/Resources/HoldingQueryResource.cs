@@ -4,8 +4,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the GET routes for one kind of grant: a single resource by name, a page of resources and, for elections, a
-/// stream of leaders.
+/// Serves the GET routes for one kind of resource (lock, semaphore, election or lease). The routes return one resource
+/// by name or a paged list. For elections, they can also stream leader changes.
 /// </summary>
 /// <param name="streams">The event streams for elections, or null for other kinds.</param>
 internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind kind, EventStreams? streams = null)

@@ -5,14 +5,16 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/locks, /v1/semaphores or /v1/elections: list, get and the actions of that kind. In a POST, the last path
-/// segment is the action and the preceding segments are the name.
+/// Serves /v1/locks, /v1/semaphores or /v1/elections, depending on the resource kind. GET requests list or describe
+/// resources. In a POST request, the last path segment is the action, such as "acquire", and the preceding segments are
+/// the resource name.
 /// </summary>
 internal sealed class HoldingResource(
     CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, EventStreams? streams = null)
 {
     /// <summary>
-    /// The keyword for a wait without a timeout. A negative number would be too easy to send by mistake.
+    /// The value of "waitSeconds" that waits without a timeout. A keyword is used because a negative number would be
+    /// too easy to send by mistake.
     /// </summary>
     public const string Unbounded = "unbounded";
 
@@ -80,7 +82,8 @@ internal sealed class HoldingResource(
                 fields.Microseconds("lockDelaySeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.LockDelayMax) ?? 0,
             Concurrent = fields.Choice("concurrent", "false", "true") == "true",
         };
-        // Zero stays unset, because a leader that runs the previous release rejects an explicit zero.
+        // Leave the maximum hold time unset if it is zero, because a leader that runs the previous server version
+        // rejects an explicit zero.
         if (fields.Microseconds("maxHoldSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is > 0 and var maxHoldUs)
             acquire.MaxHoldUs = maxHoldUs;
         switch (kind)
@@ -122,8 +125,8 @@ internal sealed class HoldingResource(
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
             return;
         if (command.AcquireLock is not null && result.Outcome != Outcome.Granted)
-            // The wait was canceled by a retry or before it arrived. The command succeeded, but nothing was granted
-            // (rule 16).
+            // The wait was canceled, and the cancellation may even have arrived before this acquire request. The
+            // command succeeded without granting anything, so report that the lock was not acquired (safety rule 16).
             await Problems.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
             await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));

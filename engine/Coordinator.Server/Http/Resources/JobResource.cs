@@ -72,7 +72,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             await Answers.WriteAsync(context, ResponseJson.Default.JobPageJson, new(answer.Jobs.Select(JobJson.Of), answer.More));
     }
 
-    /// <summary>Reads the number of past runs to return for each job.</summary>
+    /// <summary>Reads the "runs" field, which is the number of past runs to return for each job.</summary>
     private static int RunsOf(RequestFields fields, int byDefault) => (int)Math.Min(fields.NonNegativeNumber("runs") ?? byDefault, int.MaxValue);
 }
 

@@ -5,7 +5,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the routes for instances that run jobs: register the schedule, start a due run and report its outcome.
+/// Serves the routes that application instances use to run scheduled jobs. An instance registers the schedule, starts a
+/// run that is due and reports the run's outcome.
 /// </summary>
 internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {

@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves /v1/leases: list, get, acquire, renew and release. Leases need no session.</summary>
+/// <summary>
+/// Serves /v1/leases, which lists, describes, acquires, renews and releases leases. Leases need no session.
+/// </summary>
 internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     private readonly HoldingQueryResource _pages = new(gateway, HoldingKind.Lease);

@@ -5,8 +5,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves force-release, which revokes a grant, and request-release, which asks its holder to release it, for one kind
-/// of grant.
+/// Serves two operator actions for one kind of resource, such as locks. The force-release action takes the resource
+/// away from its holder. The request-release action asks the holder to release it.
 /// </summary>
 internal sealed class OperatorReleaseResource(
     CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, string path)

@@ -4,8 +4,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/holdings/past, the history of grants, most recently ended first. A query for one name also returns its
-/// current holders.
+/// Serves /v1/holdings/past, which lists the former holders of locks and other resources, most recently ended first. A
+/// query for a single resource also returns its current holders.
 /// </summary>
 internal sealed class PastHoldingResource(CheckedGateway gateway)
 {

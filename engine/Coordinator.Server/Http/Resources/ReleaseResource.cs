@@ -11,7 +11,10 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves the routes for settings rollouts and for the application instances that use them.</summary>
+/// <summary>
+/// Serves /v1/releases, which manages rollouts of changed settings, and /v1/instances, which lists the application
+/// instances that use the settings.
+/// </summary>
 internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     public const string Path = "/v1/releases";
@@ -50,7 +53,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
             : CheckByDefault;
         List<ConfigOperation> changes = TransactionJson.ReadOperations(fields, "changes");
         if (changes.Find(change => change is not ({ Put.BindSession: false } or { Delete: not null })) is not null)
-            fields.Refuse(ErrorCode.InvalidRequest, "Each change must be a put or a delete, and a put cannot be bound to a session.");
+            fields.Refuse(ErrorCode.InvalidRequest, "Each change must be a \"put\" or \"delete\" operation, and a \"put\" cannot be bound to a session.");
         foreach (string key in changes.Select(KeyOf))
         {
             if (ResourceName.Problem(key) is { } problem)

@@ -5,8 +5,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/holdings and /v1/keys, which search grants of all kinds and configuration keys by part of a name. A
-/// response is returned quickly regardless of the amount of data, with a cursor to continue from.
+/// Serves the searches by part of a name. /v1/holdings searches locks, semaphores, elections and leases, and /v1/keys
+/// searches configuration keys. Each request has a time limit and returns a cursor from which the search can continue.
 /// </summary>
 internal sealed class SearchResource(CheckedGateway gateway)
 {
@@ -57,7 +57,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Queries the groups in order, or only the requested group, until the page is full or the time limit is reached.
+    /// Searches the Raft groups in order until the page of results is full or the time limit is reached. If the request
+    /// identifies a single group, only that group is searched.
     /// </summary>
     private async Task SearchAsync(
         HttpContext context, RequestFields fields, string prefix, Func<SearchCursor, int, Query> ask,
@@ -75,8 +76,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
             return;
         }
 
-        // The first segment of a name determines its group, so a prefix that contains the whole segment needs only that
-        // group.
+        // The first segment of a name determines its Raft group. If the prefix contains that whole segment, only one
+        // group has to be searched.
         int? only = fields.RequestedGroup ?? GroupOfName.OfPrefix(prefix, gateway.Groups);
         SearchCursor? next = only is { } one && from.Group != one ? new SearchCursor(one, default, "") : from;
         List<QueryAnswer> answers = [];

@@ -4,7 +4,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves set-limit, which changes the limit of a semaphore that is in use.</summary>
+/// <summary>Serves the set-limit action, which changes the number of permits of a semaphore that is in use.</summary>
 internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
 {
     public IReadOnlyList<HttpRoute> Routes =>

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves /v1/sessions: create, list, get, keep-alive and close.</summary>
+/// <summary>Serves /v1/sessions, which creates, lists, describes, renews and closes client sessions.</summary>
 internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     public IReadOnlyList<HttpRoute> Routes =>
@@ -26,8 +26,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         long? ttl = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttl is null)
             fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
-        // A session belongs to one group and can use only that group's names. All names of a namespace are in the same
-        // group.
+        // A session belongs to one Raft group and can use only the locks and keys in that group. The namespace selects
+        // the group, because all names in a namespace are in the same group.
         string place = fields.Text("namespace", text => text is "" ? null : NamespaceProblem(text!), ErrorCode.InvalidName);
         if (place.Length == 0 && gateway.Groups > 1)
         {
@@ -65,8 +65,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         KeepAliveAnswer answer = await gateway.KeepAliveAsync(
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
-        // Keep-alives are batched, and their responses carry no position. The group's current position is at least as
-        // recent.
+        // Keep-alives are batched, and their responses carry no log position. Report the group's current position
+        // instead, which is at least as recent as the keep-alive.
         Answers.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (answer.Error != ErrorCode.Ok)
         {
@@ -133,8 +133,11 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         session.Locks.Append(session.Metadata).Append(session.Caller).Append(session.SessionId.ToString(CultureInfo.InvariantCulture))
             .Any(words => words.Contains(text, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Validates a request that takes no fields. Any field that is sent is rejected, not ignored.</summary>
-    /// <returns>Fields that specify the session's group, or null if an error response has been written.</returns>
+    /// <summary>Validates a session request that takes no fields. Any field that is sent is rejected.</summary>
+    /// <returns>
+    /// An empty set of fields that is assigned to the session's Raft group, or null if an error response has been
+    /// written.
+    /// </returns>
     private async Task<RequestFields?> ReadNoFieldsAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
     {
         RequestFields body = await JsonBody.ReadAsync(context, options.JsonBytesMax);

@@ -19,8 +19,8 @@ internal sealed class StatusResource(CheckedGateway gateway)
     ];
 
     /// <summary>
-    /// Returns whether the request is a health check. Probes have no token and may not know the host name, and they
-    /// learn only whether the silo is serving.
+    /// Returns whether the request is a health check. Health checks skip authentication and the Host check, because
+    /// probes have no token and may not know the host name. A health response reveals only whether the silo is serving.
     /// </summary>
     public static bool IsHealth(HttpContext context) => RequestTarget.Of(context).Segments is ["health", "live" or "started" or "ready"];
 
@@ -65,8 +65,8 @@ internal sealed class StatusResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Returns the status of all groups. Sets the position headers only if there is a single group, because a position
-    /// belongs to one group.
+    /// Returns the status of all Raft groups. The log position headers are set only if the cluster has a single group,
+    /// because each group has its own log.
     /// </summary>
     private GroupStatus[] GetStatus(HttpContext context)
     {

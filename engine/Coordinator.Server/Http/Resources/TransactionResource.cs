@@ -6,8 +6,8 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/txn, which compares keys and executes one list of operations if all comparisons succeed, or another list
-/// otherwise.
+/// Serves /v1/txn, which runs a transaction on configuration keys. The transaction executes one list of operations if
+/// all of its comparisons succeed, and another list otherwise.
 /// </summary>
 internal sealed class TransactionResource(CheckedGateway gateway)
 {
@@ -16,7 +16,8 @@ internal sealed class TransactionResource(CheckedGateway gateway)
 
     private async Task ExecuteAsync(HttpContext context, RequestTarget target)
     {
-        // A transaction carries values, so the general request limit applies instead of the smaller JSON body limit.
+        // A transaction carries configuration values, so the general request size limit applies instead of the smaller
+        // limit for JSON bodies.
         RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJson.Read(fields);
@@ -29,7 +30,8 @@ internal sealed class TransactionResource(CheckedGateway gateway)
         CommandResult result = answer.Result;
         bool holds = result.Outcome == Outcome.Done;
         RepeatedField<ConfigOperation> branch = holds ? transaction.Then : transaction.Else;
-        // A retry returns the outcome without the operation results, which are not stored.
+        // The response to a retried transaction has only the outcome, because the server does not store the results of
+        // the individual operations.
         if (result.Operations.Count != branch.Count)
             return new(holds, result.Revision, Results: null);
         return new(holds, result.Revision, branch.Zip(result.Operations, OperationResultJson (operation, done) => operation.OperationCase switch

@@ -5,7 +5,8 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/sessions/{id}/wait, which explains why a request is waiting, and /cancel-wait, which cancels the wait.
+/// Serves /v1/sessions/{id}/wait, which shows the resources that an acquire request is waiting for, and
+/// /v1/sessions/{id}/cancel-wait, which cancels that wait.
 /// </summary>
 internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {

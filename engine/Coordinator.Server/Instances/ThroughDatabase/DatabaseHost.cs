@@ -13,10 +13,12 @@ using Npgsql;
 
 namespace Coordinator.Server.Instances;
 
-/// <summary>The host of an instance that communicates with other instances only through the database.</summary>
+/// <summary>
+/// The host of an application instance that communicates with other instances only through the database.
+/// </summary>
 /// <remarks>
-/// The primary instance (<see cref="Keeper"/>) runs the peers. The other instances forward their clients' requests to
-/// it, like a silo without a peer. Clients keep their local connection when the primary changes.
+/// One instance, the primary instance (<see cref="Keeper"/>), runs the Raft peers. The other instances forward their
+/// clients' requests to it. Clients stay connected to their own instance when the primary changes.
 /// </remarks>
 internal sealed class DatabaseHost : SiloHost
 {
@@ -24,30 +26,34 @@ internal sealed class DatabaseHost : SiloHost
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The delay before this instance tries to become the primary again after the peers could not run here. Another
-    /// instance may succeed in the meantime.
+    /// How long this instance waits before it tries to become the primary again, after the Raft peers failed to run in
+    /// it. Another instance may take over in the meantime.
     /// </summary>
     private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long the primary must be disconnected before another instance takes over. After all connections break, the
-    /// primary reclaims its row immediately.
+    /// How long the primary instance must be disconnected from the database before another instance takes over. The
+    /// delay lets the primary keep its role after a brief interruption of all connections, because the primary
+    /// reconnects and reclaims the role immediately.
     /// </summary>
     private static readonly TimeSpan GoneMin = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The takeover delay after a database failover. Other instances may reach the new server much sooner, but only the
-    /// primary can verify that no data was lost.
+    /// How long other instances wait for the primary instance to reconnect after a database failover. They may reach
+    /// the new database server much sooner, but only the primary can verify that no data was lost.
     /// </summary>
     private static readonly TimeSpan FailedOverMin = TimeSpan.FromSeconds(30);
 
-    /// <summary>Peers that stop sooner than this count as a failure.</summary>
+    /// <summary>
+    /// The minimum time for which the Raft peers must run. If they stop sooner, the attempt counts as a failure.
+    /// </summary>
     private static readonly TimeSpan RanMin = TimeSpan.FromSeconds(5);
     private const int FailuresMax = 3;
 
     /// <summary>
-    /// The minimum interval between updates that only report log progress. Other changes are sent immediately.
+    /// The minimum interval between status updates to other instances in which only the log positions have changed.
+    /// Other changes are sent immediately.
     /// </summary>
     private static readonly TimeSpan NumbersInterval = TimeSpan.FromSeconds(5);
 
@@ -154,7 +160,8 @@ internal sealed class DatabaseHost : SiloHost
                 }
                 catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
                 {
-                    // Nothing can be served without the database. Local peers detect the outage themselves.
+                    // Wait and reconnect. No request can be served without the database, and Raft peers in this
+                    // instance detect the outage themselves.
                     await Task.Delay(Pause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
             }
@@ -177,7 +184,8 @@ internal sealed class DatabaseHost : SiloHost
         e is PostgresException { SqlState: PostgresErrorCodes.UndefinedTable } || InstanceDatabase.IsMissing(e);
 
     /// <summary>
-    /// Acts as the primary or follows it until this instance stops or the instances switch back to direct connections.
+    /// Acts as the primary instance, or forwards requests to the primary, until this instance stops or the instances
+    /// switch back to direct connections.
     /// </summary>
     private async Task TakePartAsync(MessageTable table)
     {
@@ -201,8 +209,8 @@ internal sealed class DatabaseHost : SiloHost
                 _formerAddress = table.Address;
             await WaitAsync(table, changed, Task.Delay(Pause));
         }
-        // Stop the peers first, so that pending requests get a response that lets their senders retry with the next
-        // primary.
+        // Stop the Raft peers before giving up the primary role, so that pending requests get an error response and
+        // their senders can retry with the next primary.
         await StopPeersAsync();
         if (_formerAddress == table.Address)
             await table.LeaveAsync(CancellationToken.None);
@@ -258,8 +266,8 @@ internal sealed class DatabaseHost : SiloHost
         await StopKeepingAsync();
         InstanceLink link = new(table.Connect(keeper.Address!.Value), keeper.Name, begins: true, _context);
         link.Tell(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
-        // Set the target before the link runs, because the primary's first facts are accepted only from the current
-        // target.
+        // Record the new primary before starting the link, because the status update that the primary sends first is
+        // accepted only from the recorded primary.
         _link = link;
         Reach(keeper.Name);
         Task running = link.RunAsync();
@@ -299,8 +307,10 @@ internal sealed class DatabaseHost : SiloHost
         Reach("");
     }
 
-    /// <summary>Routes this instance's requests to a primary.</summary>
-    /// <param name="keeper">The primary's name, or empty to make requests wait.</param>
+    /// <summary>Routes this instance's requests to the given primary instance.</summary>
+    /// <param name="keeper">
+    /// The primary's name, or an empty string to make requests wait until there is a primary.
+    /// </param>
     private void Reach(string keeper)
     {
         string before = _keeper;
@@ -346,7 +356,10 @@ internal sealed class DatabaseHost : SiloHost
         }
     }
 
-    /// <summary>Returns a copy of the facts without the log positions.</summary>
+    /// <summary>
+    /// Returns a copy of the silo status without the log positions, which is used to detect changes other than log
+    /// progress.
+    /// </summary>
     private static SiloFacts Essence(SiloFacts facts)
     {
         SiloFacts essence = facts.Clone();
@@ -396,7 +409,9 @@ internal sealed class DatabaseHost : SiloHost
 
         public Task Running { get; set; } = Task.CompletedTask;
 
-        /// <summary>The instance's supported feature level, or null if it has not reported one yet.</summary>
+        /// <summary>
+        /// The highest feature level that the other instance supports, or null if it has not reported one yet.
+        /// </summary>
         public SiloLevel? Level { get; set; }
     }
 }

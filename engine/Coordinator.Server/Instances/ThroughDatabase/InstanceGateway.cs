@@ -5,8 +5,8 @@ using Coordinator.Peers;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// The gateway to a group for an instance's clients, to which a change of the primary instance looks like a leader
-/// change. Operations that need a local peer are available while this instance is the primary.
+/// The gateway through which an instance's clients reach a Raft group. To the clients, a change of the primary instance
+/// looks like a leader change. Operations that need a local peer are available only while this instance is the primary.
 /// </summary>
 /// <param name="here">Returns the group's own gateway while its peer runs in this instance, otherwise null.</param>
 internal sealed class InstanceGateway(int group, TimeSpan leaderTimeout, OtherSilos others, Func<GroupGateway?> here)

@@ -8,19 +8,24 @@ using Google.Protobuf;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// A silo link over a conversation through the database, which carries requests, responses and the primary's facts.
+/// A link between two instances whose messages travel through a database table. It carries forwarded requests, their
+/// responses and the primary instance's status.
 /// </summary>
 /// <remarks>
-/// There is no handshake, because write access to the table implies cluster membership. Messages still carry an HMAC,
-/// which detects a missing message.
+/// There is no handshake, because any process that can write to the table is trusted as a cluster member. Messages
+/// still carry an HMAC, which detects a missing message.
 /// </remarks>
 internal sealed class InstanceLink
 {
-    /// <summary>Longer than between silos, because each ping costs two database messages.</summary>
+    /// <summary>
+    /// The interval between pings. It is longer than for a direct link between silos, because each ping costs two
+    /// database messages.
+    /// </summary>
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Short enough that a new primary responds before the sessions of clients that waited for the old primary expire.
+    /// The time without a response after which the link is considered dead. It is short enough that a new primary
+    /// instance takes over before the sessions of waiting clients expire.
     /// </summary>
     private static readonly TimeSpan DeadAfter = TimeSpan.FromSeconds(4);
 
@@ -30,7 +35,7 @@ internal sealed class InstanceLink
 
     /// <summary>Creates the link.</summary>
     /// <param name="other">The other instance's name.</param>
-    /// <param name="begins">Whether this instance started the conversation and therefore sends the pings.</param>
+    /// <param name="begins">Whether this instance opened the link and therefore sends the pings.</param>
     public InstanceLink(MessageSocket socket, string other, bool begins, LinkContext context)
     {
         _socket = socket;

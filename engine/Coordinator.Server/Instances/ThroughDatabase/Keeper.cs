@@ -3,25 +3,25 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// The database row of the primary instance, which stores the log when instances communicate through the database. The
-/// row's existence selects that mode.
+/// The database row that identifies the primary instance. When instances communicate through the database, the primary
+/// runs the Raft peers for all of them. The row exists only in that connection mode.
 /// </summary>
 /// <remarks>
-/// A takeover is conditional on the previous primary. Two instances can still briefly both consider themselves the
-/// primary, but the epoch in the peer's row lets only one of them write.
+/// A takeover succeeds only if the row still names the previous primary. Two instances can still briefly both consider
+/// themselves the primary, but the epoch in the peer's row lets only one of them write.
 /// </remarks>
 /// <param name="Address">
 /// The primary's address in the <see cref="MessageTable"/>, or null if there is no primary.
 /// </param>
 /// <param name="Lives">Whether the primary's database connection is open.</param>
 /// <param name="Timeline">
-/// The PostgreSQL timeline when the instance became the primary. It changes with a failover.
+/// The PostgreSQL timeline when the instance became the primary. The timeline changes with a database failover.
 /// </param>
 internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timeline)
 {
     public const string Channel = "coordinator_keeper";
 
-    /// <summary>The polling interval for when no notification arrives.</summary>
+    /// <summary>The interval at which the row is read again if no PostgreSQL notification arrives.</summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
 
     private const string Tell = $"pg_notify('{Channel}', '')";
@@ -43,7 +43,10 @@ internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timel
             : null;
     }
 
-    /// <summary>Waits until the row exists, which means that all communication must go through the database.</summary>
+    /// <summary>
+    /// Waits until the primary instance's row exists, which means that the instances have switched to communication
+    /// through the database.
+    /// </summary>
     /// <param name="look">Called after each poll that finds no row. It can use the connection.</param>
     public static async Task AppearsAsync(NpgsqlConnection connection, Func<Task> look, CancellationToken cancellationToken)
     {
@@ -64,10 +67,12 @@ internal sealed record Keeper(Guid? Address, string Name, bool Lives, long Timel
     public static Task EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         ChangeAsync(connection, "DELETE FROM instance_keeper RETURNING 1", cancellationToken);
 
-    /// <summary>Makes an instance the primary unless the primary has changed.</summary>
-    /// <param name="seen">The primary that the caller last read.</param>
+    /// <summary>
+    /// Makes an instance the primary, unless another instance has become the primary since the caller read the row.
+    /// </summary>
+    /// <param name="seen">The row as the caller last read it.</param>
     /// <param name="backend">
-    /// The process id of a connection that stays open for as long as the new primary runs.
+    /// The PostgreSQL backend process id of a connection that stays open for as long as the new primary runs.
     /// </param>
     /// <param name="timeline">The current PostgreSQL timeline.</param>
     public static Task<bool> TakeAsync(

@@ -6,7 +6,8 @@ using Coordinator.Replica;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// The peers that run in this instance while it is the primary. They are hosted as in the embedded host.
+/// The Raft peers that run in this instance while it is the primary instance. All peers run in this process, as in a
+/// single-server installation.
 /// </summary>
 internal sealed class KeptPeers : IAsyncDisposable
 {
@@ -31,20 +32,20 @@ internal sealed class KeptPeers : IAsyncDisposable
     public SiloGroups Groups { get; }
 
     /// <summary>
-    /// Completes with the reason when a peer cannot continue here, for example because another process has taken it
-    /// over.
+    /// A task that completes with the reason when a peer cannot continue in this instance, for example because another
+    /// process has taken the peer over.
     /// </summary>
     public Task<string> Ended => _ended.Task;
 
     /// <summary>Starts the peers.</summary>
-    /// <param name="tell">Receives the peers' facts whenever they change. It must not block.</param>
-    /// <exception cref="GroupStartException">The peers cannot run here.</exception>
+    /// <param name="tell">Receives the status of the peers whenever it changes. It must not block.</param>
+    /// <exception cref="GroupStartException">The peers cannot run in this instance.</exception>
     public static async Task<KeptPeers> StartAsync(SiloGroupOptions options, Action<SiloFacts> tell, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         ILogger log = loggers.CreateLogger("Coordinator.InApplication.KeptPeers");
         WitnessTable witnesses = new(options.Database, isOfItsOwnServer: true, TimeProvider.System, log);
         string? folder = options.Witness.Folder;
-        // As with direct connections, a peer recovers automatically if its database has lost data.
+        // Let a peer recover automatically if its database has lost data, as it does when instances connect directly.
         SiloGroupOptions renewing = options with
         {
             Witness = options.Witness with

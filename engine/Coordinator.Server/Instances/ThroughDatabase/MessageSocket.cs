@@ -4,8 +4,8 @@ using System.Threading.Channels;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// One end of a conversation through a <see cref="MessageTable"/>, exposed as a WebSocket. An empty message marks the
-/// end of the conversation.
+/// One end of a conversation, which is a logical connection between two instances through a <see cref="MessageTable"/>.
+/// It is exposed as a WebSocket. An empty message marks the end of the conversation.
 /// </summary>
 internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid other) : WebSocket
 {
@@ -15,7 +15,7 @@ internal sealed class MessageSocket(MessageTable table, Guid conversation, Guid 
 
     public Guid Conversation => conversation;
 
-    /// <summary>The address of the other end.</summary>
+    /// <summary>The other instance's address in the message table.</summary>
     public Guid Other => other;
 
     public override WebSocketCloseStatus? CloseStatus => null;

@@ -7,12 +7,13 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Exchanges messages through a database table between instances that cannot reach each other. Each object is one
-/// period of connectivity and has its own address.
+/// Exchanges messages through a database table, for instances that cannot connect to each other directly. Each object
+/// has its own address in the table and lives only as long as its database connections.
 /// </summary>
 /// <remarks>
-/// The messages of a conversation arrive exactly once and in order, or the conversation ends. A broken database
-/// connection may have lost messages, so it ends all conversations and this object.
+/// Messages belong to conversations, which are logical connections between two instances. The messages of a
+/// conversation arrive exactly once and in order, or the conversation ends. A broken database connection may have lost
+/// messages, so it ends all conversations and makes this object unusable.
 /// </remarks>
 internal sealed class MessageTable : IAsyncDisposable
 {
@@ -20,11 +21,14 @@ internal sealed class MessageTable : IAsyncDisposable
     private const string ChannelOf = "coordinator_";
 
     /// <summary>
-    /// The interval at which to poll for messages that came without a notification and for a change of the primary.
+    /// The interval at which to poll the database for new messages and for a change of the primary instance, in case a
+    /// PostgreSQL notification was missed.
     /// </summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The polling interval while messages arrive but their notifications do not.</summary>
+    /// <summary>
+    /// The shortest polling interval. It is used when messages arrive but their PostgreSQL notifications do not.
+    /// </summary>
     private static readonly TimeSpan DeafInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly NpgsqlDataSource _source;
@@ -53,13 +57,15 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <summary>The PostgreSQL timeline, or 0 if the server does not report it.</summary>
     public long Timeline { get; private set; }
 
-    /// <summary>The primary as last read, or null if instances connect directly.</summary>
+    /// <summary>The primary instance's row as it was last read, or null if instances connect directly.</summary>
     public Keeper? Keeper => _keeper;
 
     /// <summary>Completes at the next change of <see cref="Keeper"/>.</summary>
     public Task Changed => _changed.Task;
 
-    /// <summary>Faults when a connection breaks, and ends when this object is disposed.</summary>
+    /// <summary>
+    /// A task that faults when a database connection breaks. Otherwise, it ends when this object is disposed.
+    /// </summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
 
     /// <summary>Connects to the database.</summary>
@@ -84,7 +90,10 @@ internal sealed class MessageTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a conversation. If no instance has that address, there is no response.</summary>
+    /// <summary>
+    /// Opens a logical connection (conversation) to the instance with the given address. If no instance has that
+    /// address, the socket never receives a response.
+    /// </summary>
     public MessageSocket Connect(Guid other)
     {
         MessageSocket socket = new(this, Guid.NewGuid(), other);
@@ -106,7 +115,10 @@ internal sealed class MessageTable : IAsyncDisposable
 
     public void Forget(MessageSocket ended) => _open.TryRemove(ended.Conversation, out _);
 
-    /// <summary>Makes this instance the primary, unless the primary is no longer <paramref name="seen"/>.</summary>
+    /// <summary>
+    /// Makes this instance the primary, unless another instance has become the primary since <paramref name="seen"/>
+    /// was read.
+    /// </summary>
     public Task<bool> TakeAsync(Keeper seen, string name, CancellationToken cancellationToken) =>
         WriteAsync(() => Keeper.TakeAsync(_writer, seen, Address, name, _reader.ProcessID, Timeline, cancellationToken), cancellationToken);
 
@@ -144,7 +156,8 @@ internal sealed class MessageTable : IAsyncDisposable
             _isNotified |= told.Channel != Keeper.Channel;
             _isKeeperNotified |= told.Channel == Keeper.Channel;
         };
-        // A message that has not been fetched for a minute was addressed to an instance that has exited.
+        // Subscribe to notifications, and delete messages that are older than a minute. Such messages were addressed to
+        // an instance that has exited.
         await using NpgsqlCommand listen = new(
             $"""
             LISTEN "{ChannelOf}{Address:N}"; LISTEN {Keeper.Channel};
@@ -173,8 +186,8 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task ReceiveAsync()
     {
-        // The time limit skips the index entries of deleted messages, which remain while a long transaction blocks
-        // vacuum.
+        // The condition on sent_at lets the index scan skip the entries of old deleted messages, which accumulate while
+        // a long transaction blocks vacuum.
         await using NpgsqlCommand take = new(
             """
             WITH taken AS (
@@ -199,7 +212,8 @@ internal sealed class MessageTable : IAsyncDisposable
                 Tell(await Keeper.ReadAsync(_reader, _ending.Token));
                 keeperReadAt = Stopwatch.GetTimestamp();
             }
-            // Poll less often the longer no message has arrived.
+            // If notifications are not arriving, poll quickly at first, and back off as the time since the last message
+            // grows.
             TimeSpan pause = isDeaf ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, DeafInterval.Ticks, LookInterval.Ticks)) : LookInterval;
             if (!_isNotified && !_isKeeperNotified)
                 await _reader.WaitAsync(pause, _ending.Token);
@@ -221,9 +235,9 @@ internal sealed class MessageTable : IAsyncDisposable
         {
             if (number != 1)
             {
-                // The message belongs to a conversation that has ended here. Reply with an end marker, because a sender
-                // that was paused may have missed the first one and would consider this instance dead. The reply's
-                // number is unique and sorts after all other messages.
+                // The message belongs to a conversation that this instance has already ended. Send the end marker
+                // again, because a sender that was paused may have missed it and would then consider this instance
+                // dead. The marker's number is chosen to be unique and to sort after all other messages.
                 if (message.Length > 0)
                     Post(new MessageSocket(this, conversation, sender), int.MaxValue - number, []);
                 return;

@@ -4,8 +4,9 @@ using Coordinator.Silo.Links;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Limits the pending forwarded requests in one direction of a link. Waiting requests have a separate limit, so that
-/// they cannot block the keep-alives and releases that they depend on. This type is thread-safe.
+/// Limits the number of pending forwarded requests in one direction of a link between two silos. Watches and acquire
+/// requests that wait have a separate limit, so that they cannot block the keep-alives and releases that they depend
+/// on. This type is thread-safe.
 /// </summary>
 internal sealed class ForwardLimits(LinkOptions options)
 {
@@ -19,7 +20,7 @@ internal sealed class ForwardLimits(LinkOptions options)
         _ => false,
     };
 
-    /// <summary>Counts a new request.</summary>
+    /// <summary>Counts a new forwarded request against its limit.</summary>
     /// <returns>False if the limit has been reached.</returns>
     public bool TryEnter(bool waits)
     {

@@ -23,12 +23,15 @@ public sealed class ForwardedCall
     public ForwardedRequest Request { get; }
 
     /// <summary>
-    /// Gets a token that is canceled when the caller disconnects or the link is lost. Cancellation does not undo the
-    /// request.
+    /// Gets a token that is canceled when the client disconnects or the link to the forwarding silo is lost.
+    /// Cancellation does not undo the request.
     /// </summary>
     public CancellationToken Abandoned { get; }
 
-    /// <summary>Sends one response. The final response must have <c>Last</c> set.</summary>
+    /// <summary>
+    /// Sends a response to the forwarding silo. A request can have several responses, and the final one must have
+    /// <c>Last</c> set.
+    /// </summary>
     /// <param name="answer">The response to send.</param>
     public void Reply(ForwardedAnswer answer)
     {

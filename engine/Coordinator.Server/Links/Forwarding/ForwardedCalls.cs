@@ -5,12 +5,13 @@ using Coordinator.Silo.Links;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Processes the requests that the other silo has forwarded over one link. No request is in progress after
-/// <see cref="EndAsync"/> completes.
+/// Processes the client requests that another silo has forwarded to this silo over one link. No request is in progress
+/// after <see cref="EndAsync"/> completes.
 /// </summary>
 internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, string silo)
 {
-    // Responses up to this size bypass the send queue's limit. Their number is bounded by the number of requests.
+    // Responses up to this size are sent even if the send queue is full. This is safe because the number of pending
+    // requests is limited.
     private const int SmallBytesMax = 4096;
 
     private readonly ConcurrentDictionary<long, (CancellationTokenSource Abandoned, Task Work)> _open = new();
@@ -82,19 +83,21 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
     }
 
     /// <summary>
-    /// Sends a response. A response is always sent, because the caller would otherwise wait indefinitely.
+    /// Sends a response to the forwarding silo. Some response is always sent, because the client would otherwise wait
+    /// indefinitely.
     /// </summary>
     /// <remarks>
-    /// A large response that does not fit in the send queue is replaced by OutcomeUnknown, which prompts a retry. It
-    /// therefore affects neither small responses, such as grants and keep-alives, nor the link, which also carries Raft
-    /// messages.
+    /// A large response that does not fit in the send queue is replaced by an OutcomeUnknown error, which prompts a
+    /// retry. Large responses therefore cannot delay small ones, such as lock grants and keep-alives. They also cannot
+    /// break the link, which carries Raft messages too.
     /// </remarks>
     private void Reply(long id, ForwardedAnswer answer)
     {
         int bytes = answer.CalculateSize();
         if (bytes > context.Options.FrameBytesMax / 2)
         {
-            // A retry would not help. Unless the request was a read, it has been applied.
+            // The response is too large for the link, so a retry would not help. A query is reported as too large. Any
+            // other request may have been applied, so its outcome is reported as unknown.
             answer = ForwardedAnswers.Failed(
                 answer.Query is null ? ErrorCode.OutcomeUnknown : ErrorCode.AnswerTooLarge, "The response is too large to return over the link between the servers.");
             bytes = 0;

@@ -5,10 +5,10 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>Tracks the pending requests that this silo has forwarded over one link.</summary>
+/// <summary>Tracks the pending requests that this silo has forwarded to another silo over one link.</summary>
 /// <remarks>
 /// Each request ends exactly once: with its final response, when its caller cancels, or with an error when the link is
-/// lost. No request is ever sent twice (rule 15).
+/// lost. No request is ever sent twice (safety rule 15).
 /// </remarks>
 internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, string silo)
 {

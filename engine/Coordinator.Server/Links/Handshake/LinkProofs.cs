@@ -7,12 +7,13 @@ using Google.Protobuf;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Computes the proofs and link keys of one handshake, as HMAC-SHA256 with the cluster secret over the exact bytes of
-/// both opening messages.
+/// Computes the authentication proofs and the message keys for one handshake. Each is an HMAC-SHA256, keyed with the
+/// cluster secret, over the exact bytes of the hello and challenge messages.
 /// </summary>
 /// <remarks>
-/// Those messages contain a fresh challenge from each side, both silo ids, the cluster and the version, so a proof is
-/// valid only for this handshake. Each role has its own label, so one side's proof cannot be replayed as the other's.
+/// Those two messages contain a fresh random challenge from each side, both silo ids, the cluster and the protocol
+/// version, so a proof is valid only for this handshake. Each side uses a different label in the HMAC, so one side's
+/// proof cannot be replayed as the other side's.
 /// </remarks>
 internal sealed class LinkProofs
 {
@@ -40,8 +41,8 @@ internal sealed class LinkProofs
     public byte[] OfDialer() => Compute("dialer", []);
 
     /// <summary>
-    /// Returns the listener's proof. Rejections are authenticated too, because one kind of rejection terminates the
-    /// connecting process.
+    /// Returns the listening silo's proof, which also covers its decision to accept or reject the connection.
+    /// Rejections must be authenticated, because a <c>SiloIdTaken</c> rejection stops the connecting process.
     /// </summary>
     public byte[] OfVerdict(LinkVerdict verdict) =>
         Compute("listener", new LinkVerdict { Refusal = verdict.Refusal, Message = verdict.Message }.ToByteArray());
@@ -51,7 +52,8 @@ internal sealed class LinkProofs
     public LinkHmac SealToDialer() => new(Compute("key to dialer", []));
 
     /// <summary>
-    /// Compares in constant time, so that the duration does not reveal how much of a guess is correct.
+    /// Compares two proofs in constant time, so that the duration does not reveal how much of a guessed proof is
+    /// correct.
     /// </summary>
     public static bool AreSame(ReadOnlySpan<byte> expected, ByteString given) =>
         CryptographicOperations.FixedTimeEquals(expected, given.Span);

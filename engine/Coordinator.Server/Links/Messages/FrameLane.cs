@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// A queue of frames of one kind, which are sent in order. A large frame is fragmented, and the next frame waits for
-/// its last fragment, because a follower rejects appends that arrive out of order. This type is not thread-safe.
+/// A send queue (lane) for frames of one kind, which are sent in order. A large frame is split into fragments, and the
+/// next frame is sent only after the last fragment. The order matters because a Raft follower rejects append messages
+/// that arrive out of order. This type is not thread-safe.
 /// </summary>
 internal sealed class FrameLane
 {
@@ -18,9 +19,10 @@ internal sealed class FrameLane
     private byte[]? _underWay;
     private int _sent;
 
-    /// <summary>Creates a lane.</summary>
+    /// <summary>Creates a send queue.</summary>
     /// <param name="lane">
-    /// This lane's index among <paramref name="lanes"/>, which keeps the fragment ids of the lanes distinct.
+    /// This queue's index, from 0 to <paramref name="lanes"/> - 1. It is used to generate fragment ids that differ from
+    /// those of the other queues.
     /// </param>
     public FrameLane(int lane, int lanes)
     {
@@ -67,8 +69,8 @@ internal sealed class FrameLane
     }
 
     /// <summary>
-    /// Returns how many of the <paramref name="remaining"/> bytes go into the next fragment, or 0 to wait for a message
-    /// with more room.
+    /// Returns how many of the <paramref name="remaining"/> bytes go into the next fragment. Returns 0 if the current
+    /// WebSocket message has too little room, so that the fragment waits for the next message.
     /// </summary>
     public static int PieceBytes(long remaining, int room)
     {

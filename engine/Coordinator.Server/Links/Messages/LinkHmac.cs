@@ -3,10 +3,10 @@ using System.Security.Cryptography;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The HMAC at the end of each message, for one direction of a link.</summary>
+/// <summary>Computes and verifies the HMAC at the end of each message, for one direction of a link.</summary>
 /// <remarks>
-/// It proves that a silo that knows the secret sent exactly these bytes as the next message on this link. An
-/// intermediary cannot modify, replay, drop or reflect a message undetected. This type is not thread-safe.
+/// The HMAC covers the message and its sequence number, and its key is derived from the cluster secret. An intermediary
+/// therefore cannot modify, replay, drop or reflect a message undetected. This type is not thread-safe.
 /// </remarks>
 internal sealed class LinkHmac(byte[] key) : IDisposable
 {

@@ -3,11 +3,12 @@ using Coordinator.Replica;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The send queues of one link, which share its WebSocket messages.</summary>
+/// <summary>The send queues of one link, whose frames are packed together into WebSocket messages.</summary>
 /// <remarks>
-/// Small frames have priority and are sent in order. Appends, large requests and snapshots each have a lane, and the
-/// lanes take turns using half of each message. Neither a heartbeat nor a snapshot therefore waits for another kind to
-/// finish. This type is not thread-safe.
+/// Small frames have priority and are sent in order. Raft append messages, large requests and snapshots each have their
+/// own queue (lane). These three queues take turns filling the half of each message that is reserved for them. As a
+/// result, a large transfer cannot delay a heartbeat, and other traffic cannot starve a snapshot. This type is not
+/// thread-safe.
 /// </remarks>
 internal sealed class LinkLanes
 {
@@ -38,8 +39,8 @@ internal sealed class LinkLanes
             _small.Enqueue((frame, bytes));
     }
 
-    /// <summary>Queues a snapshot.</summary>
-    /// <returns>The snapshot that will not be sent as a result, or null if there is none.</returns>
+    /// <summary>Queues a snapshot. Only one snapshot per peer can be queued.</summary>
+    /// <returns>The snapshot that was dropped for that reason, or null if none was dropped.</returns>
     public Envelope? Add(Envelope snapshot) => _snapshots.Add(snapshot);
 
     /// <summary>Fills one message with as much queued data as fits.</summary>
@@ -60,7 +61,8 @@ internal sealed class LinkLanes
     }
 
     /// <summary>
-    /// Offers the space to the lanes in round-robin order. Space that one lane leaves goes to the next.
+    /// Lets the queues of appends, large requests and snapshots fill the given space in round-robin order. Space that
+    /// one queue leaves unused goes to the next.
     /// </summary>
     private int WriteBulk(Span<byte> room)
     {

@@ -19,17 +19,21 @@ internal static class LinkLimits
     /// <summary>The space for frames in one message, excluding its HMAC.</summary>
     public const int MessageFramesBytesMax = Limits.MessageBytesMax - LinkHmac.Bytes;
 
-    /// <summary>The share of a message that is reserved for the bulk lanes, including headers.</summary>
+    /// <summary>
+    /// The number of bytes in each message, including headers, that are reserved for Raft appends, large requests and
+    /// snapshots.
+    /// </summary>
     public const int BulkShareBytes = MessageFramesBytesMax / 2;
 
-    /// <summary>A larger frame is fragmented.</summary>
+    /// <summary>The maximum size of a frame that is sent whole. A larger frame is split into fragments.</summary>
     public const int SmallFrameBytesMax = BulkShareBytes - FrameLimits.HeaderBytes;
 
     /// <summary>The bytes that a fragment needs for its header, tags, id and lengths.</summary>
     public const int PieceOverheadBytes = FrameLimits.HeaderBytes + 32;
 
     /// <summary>
-    /// A smaller space at the end of a message stays empty, because such a small fragment is not worth its overhead.
+    /// The minimum free space in a message that is filled with a fragment. Less space stays empty, because such a small
+    /// fragment is not worth its overhead.
     /// </summary>
     public const int PieceRoomMin = 4096;
 }

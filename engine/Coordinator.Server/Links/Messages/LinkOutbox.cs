@@ -37,7 +37,9 @@ internal sealed class LinkOutbox
         _lanes = new LinkLanes { FrameWritten = FrameWritten, SnapshotWritten = SnapshotWritten };
     }
 
-    /// <summary>The sequence number of the WebSocket message that is being sent, or 0 if none is.</summary>
+    /// <summary>
+    /// The sequence number of the WebSocket message that is being sent, or 0 if no send is in progress.
+    /// </summary>
     public long MessageBeingSent => Interlocked.Read(ref _sending);
 
     /// <summary>Queues a peer message.</summary>
@@ -85,7 +87,10 @@ internal sealed class LinkOutbox
         return number;
     }
 
-    /// <summary>Whether a snapshot was sent and no later ping has been acknowledged yet.</summary>
+    /// <summary>
+    /// Whether a snapshot has been sent but its delivery is not confirmed yet. The pong for any later ping confirms the
+    /// delivery.
+    /// </summary>
     public bool AwaitsPong => !_unconfirmed.IsEmpty;
 
     /// <summary>Records a pong, which confirms that everything sent before its ping has arrived.</summary>
@@ -187,8 +192,8 @@ internal sealed class LinkOutbox
         _context.Handlers.Unreachable(_silo);
     }
 
-    // Report only a replaced snapshot. If the new snapshot is dropped instead, one of the same term is in flight and
-    // will get a response.
+    // Report a failure only if a queued snapshot was replaced. If the new snapshot was dropped instead, a snapshot of
+    // the same Raft term is already on its way, and the sender will get a response to that one.
     private void SnapshotGivenUp(Envelope snapshot, bool replaced)
     {
         Interlocked.Decrement(ref _snapshots);
@@ -209,7 +214,8 @@ internal sealed class LinkOutbox
         }
     }
 
-    // The bytes may still be in a buffer, so the snapshot counts as in flight until a later ping is acknowledged.
+    // The snapshot's bytes may still be in a socket buffer, so the snapshot counts as in flight until the other silo
+    // acknowledges a later ping.
     private void SnapshotWritten(Envelope snapshot)
     {
         Interlocked.Decrement(ref _snapshots);

@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The result of reading a message: its frames, no bytes if the connection closed, or an error.</summary>
+/// <summary>
+/// The result of reading one WebSocket message. It contains the message's frames, or an error in <c>Problem</c>. Both
+/// are empty if the connection was closed.
+/// </summary>
 internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
 
 /// <summary>

@@ -4,7 +4,10 @@ using Coordinator.Replica;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The closed set of items that a link sends, each with the size that counts toward the queue limit.</summary>
+/// <summary>
+/// An item in the send queue of a link, with the size that counts toward the queue limit. The nested records are the
+/// only cases.
+/// </summary>
 internal abstract record OutgoingItem(long CountedBytes)
 {
     internal sealed record PeerMessage(Envelope Envelope, long CountedBytes) : OutgoingItem(CountedBytes);
@@ -13,12 +16,15 @@ internal abstract record OutgoingItem(long CountedBytes)
 
     internal sealed record ForwardedFrame(LinkFrame Frame, int Bytes) : OutgoingItem(Bytes);
 
-    /// <summary>A control frame of the link, which is never counted or dropped.</summary>
+    /// <summary>
+    /// A control frame, such as a ping. It does not count toward the queue limit and is never dropped.
+    /// </summary>
     internal sealed record ControlFrame(LinkFrame Frame) : OutgoingItem(0);
 
     public static PeerMessage Of(Envelope envelope) => new(envelope, EstimatedBytes(envelope.Message));
 
-    // Estimate the size without encoding the message, because this runs on the peer's loop.
+    // Estimate the size instead of encoding the message, because this code runs on the Raft peer's event loop and must
+    // be fast.
     private static long EstimatedBytes(Message message)
     {
         long bytes = 128 + message.Context.Length;

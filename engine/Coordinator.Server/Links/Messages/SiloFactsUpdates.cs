@@ -3,12 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Splits a silo's facts into updates for one link: all groups at first, then only the changed groups.
+/// Splits the status that a silo publishes to other silos (<see cref="SiloFacts"/>) into incremental updates for one
+/// link. The first updates describe all Raft groups, and later updates describe only the groups that changed.
 /// </summary>
 /// <remarks>
-/// Each update is small enough to be sent in order, and a receiver of all updates has the silo's complete facts.
-/// <c>AllRun</c> becomes true only in the last update, because a peer that is listed after that flag would be
-/// considered lost.
+/// Each update is small enough not to be fragmented, so the updates arrive in order. <c>AllRun</c>, which means that
+/// the silo has listed all of its peers, becomes true only in the last update. Otherwise, the receiver would consider
+/// the peers in the remaining updates lost.
 /// </remarks>
 internal sealed class SiloFactsUpdates
 {
@@ -16,9 +17,10 @@ internal sealed class SiloFactsUpdates
 
     private SiloFacts? _told;
 
-    /// <summary>Returns the updates since the previous call.</summary>
+    /// <summary>Returns the updates that describe the changes since the previous call.</summary>
     /// <param name="facts">
-    /// The current facts, which must not be modified afterward. An unchanged fact is the same object as before.
+    /// The silo's current status, which must not be modified afterward. A part that has not changed is the same object
+    /// as in the previous call.
     /// </param>
     public IReadOnlyList<SiloFacts> Next(SiloFacts facts)
     {

@@ -16,9 +16,9 @@ internal sealed class SnapshotAssembler(int bytesMax)
     private long _id;
     private int _received;
 
-    /// <summary>Starts a snapshot.</summary>
+    /// <summary>Starts receiving a snapshot.</summary>
     /// <param name="problem">Null on success, otherwise a protocol error that makes the link unusable.</param>
-    /// <returns>The snapshot, if it has no data and is therefore complete.</returns>
+    /// <returns>The snapshot if it has no data and is therefore already complete, otherwise null.</returns>
     public Envelope? Begin(SnapshotBegin begin, out string? problem)
     {
         _envelope = null;

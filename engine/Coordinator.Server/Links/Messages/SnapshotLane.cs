@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// A queue of snapshots, which are sent one at a time as an announcement followed by data chunks. The data is the
-/// replica's own memory and is never copied as a whole. This type is not thread-safe.
+/// A send queue for Raft snapshots. They are sent one at a time, each as an announcement followed by data chunks. The
+/// chunks are read directly from the replica's memory, so a snapshot is never copied as a whole. This type is not
+/// thread-safe.
 /// </summary>
 internal sealed class SnapshotLane
 {

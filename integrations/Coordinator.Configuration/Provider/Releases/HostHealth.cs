@@ -8,8 +8,8 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class HostHealth(IHost host, HostStart? start = null)
 {
     /// <summary>
-    /// The name prefix of Coordinator's own health checks. They are ignored, because cluster availability does not
-    /// depend on the settings.
+    /// The name prefix of Coordinator's own health checks. They are ignored when a rollout is evaluated, because the
+    /// cluster's availability does not depend on the application's settings.
     /// </summary>
     private const string ClusterChecks = "coordinator-";
 
@@ -18,7 +18,8 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
     private readonly IHostApplicationLifetime? _lifetime = host.Services.GetService(typeof(IHostApplicationLifetime)) as IHostApplicationLifetime;
 
     /// <summary>
-    /// Resolved lazily, so that a host that is only built, for example by a tool, does not create the checks.
+    /// The health check service. It is resolved lazily, so that the checks are not created for a host that is built but
+    /// never started, for example by a tool.
     /// </summary>
     private readonly Lazy<HealthCheckService?> _checks = new(() => FindChecks(host));
 

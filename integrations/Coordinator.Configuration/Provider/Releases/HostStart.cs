@@ -4,8 +4,8 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Detects that a host begins to start, for which .NET has no event. It registers a no-op hosted service that the host
-/// creates first, before it validates options and starts the application's services.
+/// Detects when a .NET host begins to start, for which .NET has no event. It registers a hosted service that does
+/// nothing. The host creates that service first, before it validates options and starts the application's services.
 /// </summary>
 internal sealed class HostStart(Action begun)
 {
@@ -19,7 +19,7 @@ internal sealed class HostStart(Action begun)
         services.AddSingleton(this);
     }
 
-    /// <summary>Finds the instance in the registrations.</summary>
+    /// <summary>Finds the <see cref="HostStart"/> that was added to the service collection.</summary>
     /// <returns>Null if none was added.</returns>
     public static HostStart? In(IServiceCollection? services) =>
         services?.Select(service => service.IsKeyedService ? null : service.ImplementationInstance).OfType<HostStart>().LastOrDefault();

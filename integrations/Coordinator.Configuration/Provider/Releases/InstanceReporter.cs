@@ -4,11 +4,11 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Periodically reports to the cluster which settings this instance has.</summary>
+/// <summary>Periodically reports to the cluster which settings this application instance is using.</summary>
 /// <remarks>
 /// A report is sent immediately if a rollout is waiting for it. Otherwise, jitter keeps thousands of instances from
-/// reporting at once. The application never waits for a report and is not affected if the service, such as an earlier
-/// version, does not accept it.
+/// reporting at once. The application never waits for a report. It is not affected if the cluster rejects reports, as a
+/// cluster of an earlier version does.
 /// </remarks>
 /// <param name="describe">Creates the current report.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]
@@ -20,8 +20,8 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
     private static readonly TimeSpan WhereNobodyListens = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// The retry delay for errors that an operator can fix. It is short because the operator may start a rollout right
-    /// afterward.
+    /// The retry delay after an error that an operator can fix, such as a missing permission. It is short because the
+    /// operator may start a rollout right after the fix.
     /// </summary>
     private static readonly TimeSpan WhereNotYetHeard = TimeSpan.FromSeconds(10);
 
@@ -39,9 +39,9 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
     /// <summary>Completes with the first accepted report, which shows that the cluster supports rollouts.</summary>
     public Task WhenHeard => _heard.Task;
 
-    /// <summary>Marks the report as outdated.</summary>
+    /// <summary>Records that the instance's state has changed since the last report.</summary>
     /// <param name="isWaitedFor">
-    /// Whether a rollout is waiting for the report, so that it must be sent immediately.
+    /// Whether a rollout is waiting for the new report, which is then sent immediately.
     /// </param>
     public void Changed(bool isWaitedFor)
     {
@@ -79,8 +79,8 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
             _hasEnded = true;
         try
         {
-            // Send one report at a time. Servers may reorder concurrent reports, and a report after the final one would
-            // make the instance appear to be missing later.
+            // Send one report at a time, because servers may reorder concurrent reports. If a regular report arrived
+            // after the final one, the cluster would consider the instance running and later report it as missing.
             await _turn.WaitAsync(stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException)

@@ -6,7 +6,8 @@ namespace Coordinator.Configuration.Provider;
 
 /// <summary>
 /// Binds and validates new instances of all options types that come from the application's configuration, without
-/// affecting the instances in use. It runs inside a <see cref="SettingsView"/> to test other settings.
+/// affecting the instances in use. To validate proposed settings, run the check while a <see cref="SettingsView"/> with
+/// those settings is active.
 /// </summary>
 internal sealed class OptionsCheck
 {

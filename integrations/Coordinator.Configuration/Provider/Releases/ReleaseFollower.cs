@@ -10,8 +10,8 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Handles rollouts for one instance. It validates drafts, applies the rollouts that target its labels, and reverts a
-/// rollout that harms the application.
+/// Handles settings rollouts for one application instance. It validates proposed rollouts (drafts), applies the
+/// rollouts that target the instance's labels, and reverts a rollout that harms the application.
 /// </summary>
 /// <remarks>
 /// The application never keeps settings from a rollout that fails its options validation or makes it unhealthy.
@@ -21,7 +21,7 @@ internal sealed class ReleaseFollower
     private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long an instance must stay healthy with a rollout before other instances should receive it.
+    /// How long this instance must stay healthy with a rollout's settings before it reports the rollout as successful.
     /// </summary>
     private static readonly TimeSpan Trial = TimeSpan.FromSeconds(5);
 
@@ -52,7 +52,7 @@ internal sealed class ReleaseFollower
     private long _seenRevision;
     private long _lastPublished;
 
-    /// <summary>Creates the follower.</summary>
+    /// <summary>Creates the rollout handler for an application instance.</summary>
     /// <param name="labels">The instance's comma-separated labels, or null if it has none.</param>
     public ReleaseFollower(CoordinatorConfiguration configuration, string prefix, string? labels, ISettingsOnTrial settings, ILogger log)
     {
@@ -109,13 +109,16 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Loads the rollouts for this instance's labels, so that the application starts with them. They can be validated
-    /// only later, when its services exist.
+    /// Loads the rollouts that target this instance's labels, so that the application starts with their settings. The
+    /// rollouts are validated later, when the application's services exist.
     /// </summary>
-    /// <param name="former">The rollouts from the local copy, used if the cluster is unavailable.</param>
+    /// <param name="former">
+    /// The rollouts from the local cache file, which are used if the cluster is unavailable.
+    /// </param>
     public async Task StartAsync(CoordinatorConfiguration starting, ConfigSnapshot former, ReadConsistency consistency, TimeSpan patience, CancellationToken stopping)
     {
-        // Without labels, rollouts matter only for the local copy, which other instances may share.
+        // An instance without labels is not targeted by any rollout. It needs the rollouts only to keep them current in
+        // the local cache file, which instances with labels may share.
         if (_labels.Length == 0 && former.Entries.Count == 0)
         {
             Start(former);
@@ -146,7 +149,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Registers the startup observer in a host that is being built. Does nothing if no rollout applies.
+    /// Registers a <see cref="HostStart"/> in a host that is being built, to detect when the host starts. Does nothing
+    /// if no rollout applies to this instance.
     /// </summary>
     public void Prepare(IServiceCollection services)
     {
@@ -171,13 +175,13 @@ internal sealed class ReleaseFollower
             return;
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
         Task.Run(() => CheckAsync(started)).Wait(CheckPatience);
-        // Report now, because the host may never be started and can exit at any time.
+        // Report to the cluster now, because the host may never be started and the process can exit at any time.
         _reporter.Changed(isWaitedFor: true);
     }
 
     /// <summary>
-    /// Waits briefly for the first report. The cluster can detect a crash right after startup only if it knows that
-    /// this instance has a rollout.
+    /// Waits briefly until the cluster has accepted this instance's first report. The cluster can attribute a crash
+    /// right after startup to a rollout only if it knows that this instance uses that rollout.
     /// </summary>
     public void WaitUntilKnown()
     {
@@ -202,8 +206,9 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Checks whether the known rollouts are still active before they are merged with the settings of this revision. If
-    /// the read fails, the application uses the base settings until the watch catches up.
+    /// Reads the rollouts again if they are older than the given settings revision, so that a rollout that has ended is
+    /// not applied on top of newer settings. If the read fails, the application runs without the rollouts until the
+    /// watch on them catches up.
     /// </summary>
     public async Task CatchUpAsync(long revision, CancellationToken stopping)
     {
@@ -231,7 +236,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Handles a change of the settings. A published rollout may now be part of the base settings and is then removed.
+    /// Handles a change of the stored settings. A rollout that has been published is now part of the stored settings,
+    /// so it is no longer applied separately.
     /// </summary>
     public void Changed()
     {
@@ -247,7 +253,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Sends the final report, so that rollouts do not wait for a stopped instance and a failed startup is reported.
+    /// Sends the final report when the application shuts down, so that rollouts do not wait for this instance. If the
+    /// application failed during startup, the report marks its rollouts as failed.
     /// </summary>
     public void End()
     {
@@ -278,8 +285,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Sends the final report if the process exits cleanly without disposing its services, so that the exit does not
-    /// count against a rollout.
+    /// Sends the final report if the process exits cleanly without disposing its services. Otherwise, the cluster would
+    /// treat the exit as a crash that the rollout caused.
     /// </summary>
     private void OnProcessExit(object? sender, EventArgs e)
     {
@@ -288,7 +295,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Restarts the trial when the host begins to start, so that the instance must keep reporting until it is healthy.
+    /// Marks the applied rollouts as not yet proven healthy when the host begins to start. The instance must then stay
+    /// healthy for <see cref="Trial"/> before it reports them as successful.
     /// </summary>
     private void OnStart()
     {
@@ -306,7 +314,7 @@ internal sealed class ReleaseFollower
                 await RefuseAsync(taken, problem).ConfigureAwait(false);
             }
         }
-        // The application's own startup validation still applies.
+        // Only log the failure. The application's own options validation at startup still catches invalid settings.
         catch (Exception e)
         {
             SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -316,7 +324,8 @@ internal sealed class ReleaseFollower
     private ReportInstance Describe()
     {
         long revision = _settings.Revision;
-        // A host that was built but not started may belong to a tool, so do not report its rollouts as on trial yet.
+        // A host that was built but not started may belong to a tool that never runs the application. For such a host,
+        // report only rollouts that have already succeeded or failed.
         bool isIdle = Current is { Host.HasBegun: false };
         lock (_gate)
         {
@@ -364,15 +373,16 @@ internal sealed class ReleaseFollower
     private async Task FollowAsync(CancellationToken stopping)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
-        // Wait until the cluster is known to support rollouts. An earlier version's access policy would treat their
-        // keys as another user's.
+        // Wait until the cluster has accepted a report, which shows that it supports rollouts. A cluster of an earlier
+        // version would treat the rollout keys as ordinary keys that this application has no permission to read.
         await _reporter.WhenHeard.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {
             try
             {
                 (ConfigSnapshot snapshot, string prefix) = await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false);
-                // Ignore the rollouts of a different cluster until its settings have been accepted.
+                // If a different cluster has responded, ignore its rollouts until the application has loaded that
+                // cluster's settings.
                 if (!_settings.IsOfAnother(snapshot))
                 {
                     await TakeAsync(() => _known.Replace(snapshot), stopping).ConfigureAwait(false);
@@ -388,7 +398,7 @@ internal sealed class ReleaseFollower
             {
                 continue;
             }
-            // Catch every exception and continue, as for the settings themselves.
+            // Catch every exception and retry, because a long-running application must never stop receiving rollouts.
             catch (Exception e)
             {
                 SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -399,14 +409,18 @@ internal sealed class ReleaseFollower
 
     private async Task FollowFromAsync(string prefix, long next, CancellationToken stopping)
     {
-        // Instances with labels need progress events, which confirm that a rollout is still active.
+        // Request progress events if the instance has labels. A progress event confirms that a rollout was still active
+        // at that revision.
         WatchOptions options = new() { FromRevision = next, ReportProgress = _labels.Length > 0 };
         await foreach (ConfigUpdate update in _configuration.WatchPrefixAsync(prefix, options, stopping).ConfigureAwait(false))
             await TakeAsync(() => _known.Apply(update), stopping).ConfigureAwait(false);
     }
 
-    /// <summary>Validates drafts and applies or removes rollouts according to the known state.</summary>
-    /// <param name="learn">Updates the known rollouts.</param>
+    /// <summary>
+    /// Updates the known rollouts, validates newly proposed ones, and applies or removes the rollouts that target this
+    /// instance.
+    /// </summary>
+    /// <param name="learn">A callback that updates the known rollouts.</param>
     private async Task TakeAsync(Action learn, CancellationToken stopping)
     {
         List<StoredRelease> drafts;
@@ -434,7 +448,7 @@ internal sealed class ReleaseFollower
                 _checked[draft.Id] = problem;
             _reporter.Changed(isWaitedFor: true);
         }
-        // Refresh first, because a rollout must be validated against the settings that it is based on.
+        // Reload the settings first, because a rollout must be validated against the settings that it is based on.
         if (coming.Count > 0)
             await _settings.RenewAsync().ConfigureAwait(false);
         foreach (LiveRelease one in coming)
@@ -479,8 +493,8 @@ internal sealed class ReleaseFollower
             MergedSettings other = hasIt ? (await _settings.PreviewAsync(others, stopping).ConfigureAwait(false)).Settings : changed;
             return await Task.Run(async () =>
             {
-                // Validate with the current settings first, so that lazily created services capture those and not the
-                // preview.
+                // Validate with the current settings first. Singleton services that the validation creates then capture
+                // the current settings instead of the proposed ones.
                 IReadOnlyList<(string Option, string Problem)> now = await options.FindProblemsAsync().ConfigureAwait(false);
                 IReadOnlyList<(string Option, string Problem)> then = await _settings.SeeAsync(other, options.FindProblemsAsync).ConfigureAwait(false);
                 // Ignore problems that also exist without the rollout.
@@ -493,7 +507,7 @@ internal sealed class ReleaseFollower
         {
             return $"The instance did not finish validating its options within {CheckPatience.TotalSeconds} s.";
         }
-        // The host was just disposed, so no options remain to be bound.
+        // The application's host has just been disposed, so there are no options left to validate.
         catch (ObjectDisposedException)
         {
             return null;
@@ -514,7 +528,8 @@ internal sealed class ReleaseFollower
             await Task.Delay(taken.IsWell ? LaterLookInterval : LookInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stopping.IsCancellationRequested)
                 return;
-            // The rollout is not applied because a read failed, so its trial has not started.
+            // The rollout is not in effect yet, because a read from the cluster failed. Reload the settings and restart
+            // the health observation period.
             if (!Counts(taken.Live.Id))
             {
                 await _settings.RenewAsync().ConfigureAwait(false);
@@ -565,7 +580,10 @@ internal sealed class ReleaseFollower
         }
     }
 
-    /// <summary>Reverts the application to the base settings and reports the problem to the cluster.</summary>
+    /// <summary>
+    /// If there is a problem, removes the rollout's changes from the application's settings and reports the problem to
+    /// the cluster.
+    /// </summary>
     private async Task RefuseAsync(TakenRelease taken, string? problem)
     {
         if (problem is null)
@@ -577,7 +595,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Returns a fingerprint of the rollouts, which changes whenever the local copy must be rewritten.
+    /// Returns a string that identifies the known rollouts and their revisions. When it changes, the local cache file
+    /// must be rewritten.
     /// </summary>
     private string DescribeKept() => string.Join(' ', _known.Entries.Select(entry => $"{entry.Key} {entry.ModifyRevision}"));
 
@@ -601,12 +620,17 @@ internal sealed class ReleaseFollower
             return [.. _taken.All.Where(taken => taken.Problem is null)];
     }
 
-    /// <summary>A host that uses the settings.</summary>
-    /// <param name="Options">The options check, or null for older hosts that do not report their registrations.</param>
+    /// <summary>A .NET host that uses the settings.</summary>
+    /// <param name="Options">
+    /// Validates the host's options. Null if the host builder did not report its service registrations.
+    /// </param>
     private sealed record Application(HostHealth Host, OptionsCheck? Options);
 }
 
-/// <summary>The operations on the application's settings that rollouts need.</summary>
+/// <summary>
+/// The operations on the application's settings that <see cref="ReleaseFollower"/> needs to validate and apply
+/// rollouts.
+/// </summary>
 internal interface ISettingsOnTrial
 {
     /// <summary>The revision up to which all changes have been applied.</summary>
@@ -621,12 +645,14 @@ internal interface ISettingsOnTrial
     /// </summary>
     Task<(MergedSettings Settings, string? Unreadable)> PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping);
 
-    /// <summary>Runs a callback that sees the given settings. Other code is not affected.</summary>
+    /// <summary>
+    /// Runs a callback during which the application's configuration returns the given settings. Code outside the
+    /// callback's asynchronous flow still sees the real settings.
+    /// </summary>
     Task<T> SeeAsync<T>(MergedSettings settings, Func<Task<T>> look);
 
     /// <summary>
-    /// Merges the settings again after the rollouts changed for this instance or for instances that share its local
-    /// copy.
+    /// Recomputes the application's settings and rewrites the local cache file after the active rollouts have changed.
     /// </summary>
     Task RenewAsync();
 }

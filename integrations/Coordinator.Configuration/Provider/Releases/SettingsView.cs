@@ -1,6 +1,9 @@
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Settings that are visible only within one call. The view has no effect after it has ended.</summary>
+/// <summary>
+/// A temporary set of settings that replaces the application's settings within one call, so that a proposed rollout can
+/// be validated. It has no effect after <see cref="End"/> is called.
+/// </summary>
 internal sealed class SettingsView(MergedSettings settings)
 {
     private volatile MergedSettings? _settings = settings;

@@ -1,8 +1,8 @@
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
-/// Determines the next run of a job and its start time. The function is pure, so instances with the same view reach the
-/// same result. The cluster rejects an instance whose view is out of date.
+/// Determines the next run of a job and its start time. The function is pure, so instances that see the same job state
+/// reach the same result. If an instance's view is out of date, the cluster rejects its attempt to start the run.
 /// </summary>
 internal static class JobPlan
 {
@@ -11,7 +11,7 @@ internal static class JobPlan
     /// </summary>
     public static readonly TimeSpan OnTime = TimeSpan.FromMinutes(1);
 
-    /// <summary>Returns the next step for a job.</summary>
+    /// <summary>Returns the next action for a job, which is to start a run or to wait.</summary>
     /// <param name="now">The estimated time on the cluster leader's clock.</param>
     public static JobStep Next(JobSchedule schedule, PlanRules rules, JobView job, DateTimeOffset now)
     {
@@ -20,7 +20,8 @@ internal static class JobPlan
             return JobStep.None;
         WaitingAttempt? waiting = job.Waiting is { } one && (one.IsAskedFor || !job.IsPaused) ? one : null;
         DateTimeOffset? due = job.IsPaused ? null : FindDue(schedule, rules, job, now);
-        // A later run normally replaces an earlier one. With RunAll, the earlier run goes first.
+        // If both a pending attempt and a scheduled run are due, the later one normally replaces the earlier one. With
+        // RunAll, the earlier one runs first.
         bool isWaitingFirst = waiting is not null
             && (due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? waiting.Due <= due : waiting.Due >= due));
         if (isWaitingFirst && waiting!.NotBefore <= now)
@@ -53,7 +54,9 @@ internal static class JobPlan
         return rules.OnMissedRuns == MissedRuns.Skip && now - Later(last.Value, job.FreeSince) > OnTime ? null : last;
     }
 
-    /// <summary>Returns the time after which a run must be due in order to still be started.</summary>
+    /// <summary>
+    /// Returns the cutoff time for scheduled runs. A run that was due at or before this time is no longer started.
+    /// </summary>
     private static DateTimeOffset Floor(PlanRules rules, JobView job) =>
         rules is { OnMissedRuns: not MissedRuns.RunAll, OnOverlap: Overlap.Skip } ? Later(job.DueAfter, job.FreeSince) : job.DueAfter;
 
@@ -79,7 +82,9 @@ internal readonly record struct JobStep(DateTimeOffset? Due, DateTimeOffset At, 
 
 internal readonly record struct PlanRules(MissedRuns OnMissedRuns, Overlap OnOverlap);
 
-/// <summary>The cluster's state of a job. Times use the estimated clock of the cluster's leader.</summary>
+/// <summary>
+/// The state of a job as reported by the cluster. All times use the estimated clock of the cluster's leader.
+/// </summary>
 internal sealed record JobView
 {
     /// <summary>Whether the cluster uses this instance's schedule for the job.</summary>
@@ -87,7 +92,7 @@ internal sealed record JobView
 
     public DateTimeOffset InForceSince { get; init; }
 
-    /// <summary>Only runs that are due after this time can be started.</summary>
+    /// <summary>The cutoff time for scheduled runs. Only runs that are due after this time can be started.</summary>
     public DateTimeOffset DueAfter { get; init; }
 
     public bool IsPaused { get; init; }

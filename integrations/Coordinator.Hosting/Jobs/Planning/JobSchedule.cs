@@ -14,8 +14,8 @@ internal sealed class JobSchedule
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Increasing windows for the backward search. Each window contains only a few occurrences if the previous one
-    /// contained none.
+    /// The increasingly long time spans that are searched to find a schedule's most recent occurrence. A span is
+    /// searched only if the shorter one contained no occurrence, which keeps the number of examined occurrences small.
     /// </summary>
     private static readonly TimeSpan[] Windows =
         [TimeSpan.FromMinutes(1), TimeSpan.FromHours(1), TimeSpan.FromDays(1), TimeSpan.FromDays(32), TimeSpan.FromDays(366), TimeSpan.FromDays(40 * 366)];
@@ -122,7 +122,8 @@ internal sealed class JobSchedule
             {
                 return CronExpression.Parse(text, format);
             }
-            // The expression contains H. Always passing a seed would also randomize macros such as "@daily".
+            // The expression contains the H (hash) character, which needs a seed. The seed is passed only in this case,
+            // because it would also randomize macros such as "@daily".
             catch (MissingSeedException)
             {
                 return CronExpression.Parse(text, format, SeedOf(job));
@@ -130,7 +131,7 @@ internal sealed class JobSchedule
         }
         catch (CronFormatException e)
         {
-            // The end of the message names the field and its allowed values.
+            // Keep only the end of the Cronos message, which names the invalid field and its allowed values.
             string problem = e.Message[(e.Message.IndexOf(". ", StringComparison.Ordinal) + 1)..].Trim();
             throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}", e);
         }
