@@ -10,7 +10,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed partial class OrleansGroup
 {
-    private static readonly TimeSpan PeersPatience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan PeersTimeout = TimeSpan.FromSeconds(20);
 
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
 
@@ -27,7 +27,7 @@ internal sealed partial class OrleansGroup
             Voters = IdsOf(view, member => member.Voter),
             VotersOutgoing = IdsOf(view, member => member.Outgoing),
         };
-        return Durability.Of(members, voter => ServerOf(view, voter), Witnesses);
+        return Durability.Of(members, voter => ServerOf(view, voter), DurabilityMarkers);
     }
 
     /// <summary>
@@ -35,12 +35,12 @@ internal sealed partial class OrleansGroup
     /// short, because the peers of a stopped silo soon move to other silos. It has a time limit, because the silo can
     /// serve requests even if one peer cannot start, for example because that peer's database is unavailable.
     /// </summary>
-    public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersPatience;
+    public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersTimeout;
 
     public DatabaseHealth GetDatabaseHealth() => _silo.Health();
 
-    private string Witnesses => _silo.Locations.IsShared
-        ? (_silo.Witness.IsKept ? "the durability marker file and the clients" : "the clients")
+    private string DurabilityMarkers => _silo.Locations.IsShared
+        ? (_silo.DurabilityMarker.IsKept ? "the durability marker file and the clients" : "the clients")
         : "the grain directory's database (if it is on another server) and the clients";
 
     private static PeerId[] IdsOf(GroupView view, Func<MemberFact, bool> isWanted) =>

@@ -14,7 +14,7 @@ namespace Coordinator.Grains;
 internal sealed partial class OrleansGroup : IPeerHost
 {
     /// <summary>How long the result of checking whether a database contains a peer is cached.</summary>
-    private static readonly TimeSpan Believed = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PresenceCacheDuration = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<PeerId, (long At, bool IsGone)> _gone = [];
 
@@ -63,21 +63,21 @@ internal sealed partial class OrleansGroup : IPeerHost
     public ClusterAnswer? WhyUnusable(string location)
     {
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
+            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
         if (!_silo.Locations.IsShared && !_silo.Locations.Databases.Contains(location))
         {
-            return PeerAdministrator.Refused(
+            return PeerAdministrator.Rejected(
                 ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_silo.Owner}.");
         }
         return _silo.DatabaseAt(location) is null
-            ? PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
+            ? PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
             : null;
     }
 
     public async Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         if (_silo.DatabaseAt(location) is not { } database)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
+            return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
         var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo, location, database), _log);
         PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
         if (_silo.Locations.IsShared && made.PeerId != 0)
@@ -99,14 +99,15 @@ internal sealed partial class OrleansGroup : IPeerHost
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return PeerMaker.Refused(
-                ErrorCode.OutcomeUnknown, "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
+            return PeerMaker.Rejected(
+                ErrorCode.OutcomeUnknown,
+                "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
         }
     }
 
     public async ValueTask<bool?> IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
-        if (_gone.TryGetValue(peer.Id, out (long At, bool IsGone) known) && Time.GetElapsedTime(known.At) < Believed)
+        if (_gone.TryGetValue(peer.Id, out (long At, bool IsGone) known) && Time.GetElapsedTime(known.At) < PresenceCacheDuration)
             return known.IsGone;
         if (_silo.DatabaseAt(peer.Silo) is not { } database)
             return null;
@@ -143,7 +144,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             await hosted.LeaveAsync(PeerLoop.HasLeft);
         if (hasLeft)
             Forget(peer.Peer);
-        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.Witness, _log, cancellationToken);
+        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.DurabilityMarker, _log, cancellationToken);
     }
 
     /// <summary>Updates the known peers and their locations from the membership.</summary>

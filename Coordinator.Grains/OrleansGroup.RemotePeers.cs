@@ -15,13 +15,13 @@ internal sealed partial class OrleansGroup
     /// How long idle followers keep their leader although no silo reports that leader. A new leader is reported within
     /// one or two polling intervals.
     /// </summary>
-    private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxUnheard = TimeSpan.FromSeconds(1);
 
     private readonly Lock _publishing = new();
     private readonly Dictionary<PeerId, RemotePeer> _remotePeers = [];
     private PeerId _unheard;
     private long _unheardSince;
-    private int _toldLevel;
+    private int _reportedLevel;
 
     /// <summary>Whether all peers of the group are running and one of them is the leader.</summary>
     public bool AllRun => Hosted.View().IsCalm;
@@ -31,7 +31,7 @@ internal sealed partial class OrleansGroup
     /// value is kept while no peer responds. Otherwise, peers could be placed on a silo with an older version during
     /// that time.
     /// </summary>
-    public int FeatureLevel => Math.Max(Volatile.Read(ref _toldLevel), Hosted.View().FeatureLevel);
+    public int FeatureLevel => Math.Max(Volatile.Read(ref _reportedLevel), Hosted.View().FeatureLevel);
 
     /// <summary>Returns whether another silo reports that it runs the peer.</summary>
     public bool RunsElsewhere(PeerId peer)
@@ -50,21 +50,21 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>Records the latest report of a peer on another silo. Does not block.</summary>
-    /// <param name="told">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
-    public void UpdateRemotePeer(PeerId peer, RemotePeer? told)
+    /// <param name="reported">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
+    public void UpdateRemotePeer(PeerId peer, RemotePeer? reported)
     {
         lock (_publishing)
         {
-            if (Equals(_remotePeers.GetValueOrDefault(peer), told))
+            if (Equals(_remotePeers.GetValueOrDefault(peer), reported))
                 return;
-            if (told is null)
+            if (reported is null)
                 _remotePeers.Remove(peer);
             else
-                (_remotePeers[peer], _toldLevel) = (told, Math.Max(_toldLevel, told.Fact.FeatureLevel));
+                (_remotePeers[peer], _reportedLevel) = (reported, Math.Max(_reportedLevel, reported.Fact.FeatureLevel));
         }
         Hosted.Changed();
         Publish(peer);
-        if (told is null)
+        if (reported is null)
             Lost(peer);
         Gateway.LeadershipChanged();
     }
@@ -105,14 +105,14 @@ internal sealed partial class OrleansGroup
         foreach (PeerLoop peer in Peers)
         {
             if (peer.Status is { IsQuiesced: true, Leader.IsNone: false } status && status.Leader != peer.Peer
-                && !IsHeardToLead(status.Leader, status.Term))
+                && !IsReportedLeader(status.Leader, status.Term))
             {
                 missing = status.Leader;
             }
         }
         if (missing != _unheard)
             (_unheard, _unheardSince) = (missing, Time.GetTimestamp());
-        if (missing.IsNone || Time.GetElapsedTime(_unheardSince) < UnheardMax)
+        if (missing.IsNone || Time.GetElapsedTime(_unheardSince) < MaxUnheard)
             return;
         _unheard = default;
         foreach (PeerLoop peer in Peers)
@@ -140,7 +140,7 @@ internal sealed partial class OrleansGroup
         await Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
     }
 
-    private bool IsHeardToLead(PeerId leader, Term term)
+    private bool IsReportedLeader(PeerId leader, Term term)
     {
         if (FindHosted(leader)?.Loop is { } here)
             return here.Status is { Service: ServiceState.Running, Role: RaftState.Leader };
@@ -180,12 +180,12 @@ internal sealed partial class OrleansGroup
         lock (_publishing)
         {
             IReadOnlyList<PeerId> there = _silo.Locations.PeersAt(Group, location);
-            RemotePeer[] told = [.. there.Where(one => !_hostedPeers.ContainsKey(one))
+            RemotePeer[] reported = [.. there.Where(one => !_hostedPeers.ContainsKey(one))
                 .Select(one => _remotePeers.GetValueOrDefault(one)).OfType<RemotePeer>()];
-            bool isStopping = told.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
+            bool isStopping = reported.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
             if (there.Count > 0 && !_others.IsListed(location))
                 _others.List(Members());
-            _others.Update(location, new SiloFacts { Stopping = isStopping }, [.. told.Select(one => one.Fact)]);
+            _others.Update(location, new SiloFacts { Stopping = isStopping }, [.. reported.Select(one => one.Fact)]);
         }
     }
 
@@ -200,22 +200,24 @@ internal sealed partial class OrleansGroup
         {
             foreach (PeerId peer in _silo.Locations.PeersAt(Group, location))
             {
-                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } told && PeerStatusReport.Leads(told.Fact)))
+                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } reported && PeerStatusReport.Leads(reported.Fact)))
                     found = peer;
             }
         }
         return found;
     }
 
-    /// <summary>Forwards a request without retrying, because a failed call may have been executed (safety rule 15).</summary>
+    /// <summary>
+    /// Forwards a request without retrying, because a failed call may have been executed (safety rule 15).
+    /// </summary>
     private async Task<ForwardedAnswer> ForwardAsync(string location, ForwardedRequest request, CancellationToken abandoned)
     {
         try
         {
             IRaftPeerGrain leader = _silo.GrainOf(new(Group, PeerAt(location)));
-            byte[] answer = await _silo.Forwarded.SendAsync(
+            byte[] response = await _silo.Forwarded.SendAsync(
                 request, (numbered, ended) => leader.AskAsync(numbered.ToByteArray(), ended), abandoned);
-            return ForwardedAnswer.Parser.ParseFrom(answer);
+            return ForwardedAnswer.Parser.ParseFrom(response);
         }
         catch (Exception e) when (!abandoned.IsCancellationRequested)
         {

@@ -86,7 +86,7 @@ internal sealed class OrleansGroupLifecycle(
 
     private Task Start(CancellationToken cancellationToken)
     {
-        MembershipSettings.WarnOfOthers(services, log);
+        MembershipSettings.WarnAboutDifferences(services, log);
         foreach (GroupGateway gateway in groups.Gateways)
             gateway.Doubt = standing.Doubt;
         _standing = Task.Run(() => standing.RunAsync(_stopping.Token), cancellationToken);

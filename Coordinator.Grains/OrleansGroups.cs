@@ -16,8 +16,8 @@ namespace Coordinator.Grains.Orleans;
 
 /// <summary>All groups of the cluster in one silo of an Orleans cluster.</summary>
 /// <remarks>
-/// Invariants: the number of groups is the one that the cluster was bootstrapped with (safety rule 21). Periodic work is done
-/// once for all groups.
+/// Invariants: the number of groups is the one that the cluster was bootstrapped with (safety rule 21). Periodic work
+/// is done once for all groups.
 /// </remarks>
 public sealed class OrleansGroups : IAsyncDisposable
 {
@@ -25,12 +25,12 @@ public sealed class OrleansGroups : IAsyncDisposable
     public const string ProviderName = "coordinator";
 
     /// <summary>The maximum number of peers per database that are loaded or activated concurrently.</summary>
-    internal const int LoadsMax = 32;
+    internal const int MaxLoads = 32;
 
     private static readonly TimeSpan SearchAgain = TimeSpan.FromSeconds(1);
 
     private readonly PeerDatabases _databases;
-    private readonly WitnessTable? _witnesses;
+    private readonly DurabilityMarkerTable? _durabilityMarkers;
     private readonly PeerSender _sender;
     private readonly IGrainFactory _grains;
 
@@ -40,10 +40,10 @@ public sealed class OrleansGroups : IAsyncDisposable
     private readonly ConcurrentDictionary<PeerDatabase, SemaphoreSlim> _loads = new();
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private readonly OpenCalls _calls = new();
-    private readonly OrleansFounding _founding;
+    private readonly OrleansBootstrap _bootstrap;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TaskCompletionSource<Guid> _founded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private PeerSupervisor? _lookout;
+    private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private PeerSupervisor? _supervisor;
     private Task _running = Task.CompletedTask;
     private volatile bool _isStopping;
     private int _isDisposed;
@@ -63,27 +63,27 @@ public sealed class OrleansGroups : IAsyncDisposable
         _databases = new PeerDatabases(options, Locations, Time, logs, _log);
         // If all peers share one database, a table of durability markers in it would be rolled back together with the
         // peers, so marker files are used instead. Automatic recovery from data loss uses both the table and the files.
-        _witnesses = !Locations.IsShared ? new WitnessTable(options.ConnectionString, Time, _log)
-            : options.RenewsStorage ? new WitnessTable(
-                new PeerDatabaseOptions { ConnectionString = options.ConnectionString, DataSource = options.DataSource }, isOfItsOwnServer: true, Time, _log)
+        _durabilityMarkers = !Locations.IsShared ? new DurabilityMarkerTable(options.ConnectionString, Time, _log)
+            : options.RenewsStorage ? new DurabilityMarkerTable(
+                new PeerDatabaseOptions { ConnectionString = options.ConnectionString, DataSource = options.DataSource }, isOnSameServer: true, Time, _log)
             : null;
-        Witness = new WitnessOptions
+        DurabilityMarker = new WitnessOptions
         {
             TrustStorage = options.TrustStorage,
             IsShared = Locations.IsShared,
             Renews = options.RenewsStorage,
             Folder = Locations.IsShared ? options.WitnessFolder : null,
-            Rows = _witnesses is { } table ? options.RenewsStorage ? Renewable : table.Of : null,
-            KnowPromisesAsync = !Locations.IsShared ? _witnesses!.KnowPromisesAsync : null,
+            Rows = _durabilityMarkers is { } table ? options.RenewsStorage ? Renewable : table.Of : null,
+            HasPromisesAsync = !Locations.IsShared ? _durabilityMarkers!.HasPromisesAsync : null,
         };
         if (options.TrustStorage)
             HostLog.StorageTrusted(_log);
         Hosted = new HostedGroups(options.Groups, Time, _log);
-        Task<IReadOnlyList<FoundElsewhere>> AskOthersAsync(CancellationToken cancelled) => _lookout!.AskOthersAsync(cancelled);
-        var notice = new FoundingNotice(Hosted.Notice, _log);
-        _founding = new OrleansFounding(
+        Task<IReadOnlyList<RemoteClusterReport>> AskOthersAsync(CancellationToken cancelled) => _supervisor!.AskOthersAsync(cancelled);
+        var notice = new BootstrapNotice(Hosted.Notice, _log);
+        _bootstrap = new OrleansBootstrap(
             _databases, Locations, Options, new OrleansRestore(options.Restore, AskOthersAsync, notice),
-            new OneCluster(AskOthersAsync, notice, Time), Witness, Time, _log);
+            new OneCluster(AskOthersAsync, notice, Time), DurabilityMarker, Time, _log);
         _sender = new PeerSender(GrainOf, LoopOf, _log);
         Tombstones = new PeerTombstones(Time);
         Groups = [.. Enumerable.Range(0, options.Groups).Select(group => new OrleansGroup(group, this, _log))];
@@ -105,7 +105,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// Completes with the cluster ID when the groups have been found or bootstrapped. It fails only if this silo cannot
     /// run the groups.
     /// </summary>
-    public Task<Guid> Founded => _founded.Task;
+    public Task<Guid> Founded => _bootstrapped.Task;
 
     /// <summary>The groups, indexed by group number.</summary>
     internal IReadOnlyList<OrleansGroup> Groups { get; }
@@ -118,7 +118,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// The durability marker options. Peers move between silos, so the markers are stored where every silo can reach
     /// them if possible.
     /// </summary>
-    internal WitnessOptions Witness { get; }
+    internal WitnessOptions DurabilityMarker { get; }
 
     /// <summary>The host-independent part of the groups.</summary>
     internal HostedGroups Hosted { get; }
@@ -145,8 +145,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <summary>The cluster ID. Read it only after <see cref="Founded"/> has completed.</summary>
     internal Guid ClusterId => Founded.Result;
 
-    /// <inheritdoc cref="OrleansFounding.Found"/>
-    internal ByteString? FoundCluster => _founding.Found;
+    /// <inheritdoc cref="OrleansBootstrap.Found"/>
+    internal ByteString? FoundCluster => _bootstrap.Found;
 
     /// <summary>Stops the remaining local peers and then closes the databases.</summary>
     public async ValueTask DisposeAsync()
@@ -155,12 +155,12 @@ public sealed class OrleansGroups : IAsyncDisposable
             return;
         await _stopping.CancelAsync();
         await _running;
-        _founded.TrySetCanceled();
+        _bootstrapped.TrySetCanceled();
         await Hosted.DisposeAsync();
         await Task.WhenAll(Groups.Select(group => group.DisposeAsync().AsTask()));
         await _databases.DisposeAsync();
-        if (_witnesses is not null)
-            await _witnesses.DisposeAsync();
+        if (_durabilityMarkers is not null)
+            await _durabilityMarkers.DisposeAsync();
     }
 
     /// <summary>
@@ -168,7 +168,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// </summary>
     internal void Start(PeerSupervisor supervisor, PeerBalancer balancer)
     {
-        _lookout = supervisor;
+        _supervisor = supervisor;
         _running = Task.Run(() => RunAsync(supervisor, balancer));
     }
 
@@ -178,7 +178,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal OrleansGroup? Find(PeerKey key) =>
         (uint)key.Group < (uint)Groups.Count && key.Peer.Value > 0 ? Groups[key.Group] : null;
 
-    internal void TellOfOther(SiloAddress other, Guid clusterId) =>
+    internal void LogOtherCluster(SiloAddress other, Guid clusterId) =>
         OrleansLog.OtherClusterRuns(_log, other.ToString(), clusterId, ClusterId);
 
     internal bool IsHere(PeerKey key) => Groups[key.Group].FindHosted(key.Peer) is not null;
@@ -219,7 +219,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// Returns the database at the location, or <see langword="null"/> if it does not belong to this cluster or has not
     /// been reached yet.
     /// </summary>
-    internal PeerDatabase? DatabaseAt(string location) => _founding.IsSettled(location) ? _databases.Find(location) : null;
+    internal PeerDatabase? DatabaseAt(string location) => _bootstrap.IsSettled(location) ? _databases.Find(location) : null;
 
     /// <summary>Returns the combined health of all databases. A problem in any database is reported.</summary>
     internal DatabaseHealth Health() => _databases.Health();
@@ -259,7 +259,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// Returns whether the silo can reach every database that this silo can reach, and supports the feature levels of
     /// all groups.
     /// </summary>
-    internal bool CanRunNoLess(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(_databases.FindUnreached()).Any()
+    internal bool IsAtLeastAsCapable(SiloAddress host) => LimitsOf(host) is { } limits && !limits.Unreached.Except(_databases.FindUnreached()).Any()
         && Groups.All(group => UpgradeReadiness.Applies(limits.SupportedLevel, group.FeatureLevel));
 
     /// <summary>
@@ -277,7 +277,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         return own;
     }
 
-    private RenewableWitness Renewable(PeerKey key, Guid storageId) => new(_witnesses!, key, storageId, Options.WitnessFolder, _log);
+    private RenewableDurabilityMarker Renewable(PeerKey key, Guid storageId) => new(_durabilityMarkers!, key, storageId, Options.WitnessFolder, _log);
 
     /// <summary>
     /// Returns the name of the peer's database in the form that <see cref="SiloFacts.Unreached"/> uses.
@@ -288,11 +288,11 @@ public sealed class OrleansGroups : IAsyncDisposable
     /// <exception cref="GroupStartException">None of the databases contains the peer.</exception>
     internal async Task<PeerDatabase> OpenDatabaseAsync(PeerKey key, CancellationToken cancellationToken)
     {
-        await _founded.Task.WaitAsync(cancellationToken);
+        await _bootstrapped.Task.WaitAsync(cancellationToken);
         while (Locations.Find(key) is null)
         {
             // Another silo may have created the peer without this silo learning of it yet, so search the databases.
-            bool isEverywhere = await _founding.LearnStoredAsync(key, cancellationToken);
+            bool isEverywhere = await _bootstrap.LearnStoredAsync(key, cancellationToken);
             if (Locations.Find(key) is not null)
                 break;
             if (isEverywhere)
@@ -307,13 +307,13 @@ public sealed class OrleansGroups : IAsyncDisposable
     {
         // Limit concurrent loads, so that a silo that takes over many peers does not overload a database. The limit is
         // per database, so that an unavailable database does not delay the peers of another.
-        SemaphoreSlim loads = _loads.GetOrAdd(database, _ => new SemaphoreSlim(LoadsMax));
+        SemaphoreSlim loads = _loads.GetOrAdd(database, _ => new SemaphoreSlim(MaxLoads));
         await loads.WaitAsync(cancellationToken);
         try
         {
             Guid? storageId = await _databases.StorageIdAsync(key, database, cancellationToken);
             ActivatedPeer activated = await PeerActivation.ActivateAsync(
-                key, storageId ?? Guid.Empty, database, Witness, Owner, TimeSpan.MaxValue, Time, _log, cancellationToken);
+                key, storageId ?? Guid.Empty, database, DurabilityMarker, Owner, TimeSpan.MaxValue, Time, _log, cancellationToken);
             IReadOnlyList<PeerAddition> additions = await database.ReadAdditionsAsync(key.Group, cancellationToken);
             return (activated, additions.FirstOrDefault(
                 one => one.Key == key && one.StorageId == activated.Loaded.StorageId));
@@ -332,7 +332,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         await _takingPart.WaitAsync(cancellationToken);
         try
         {
-            while (await _founding.JoiningAsync(location, database, cancellationToken) is { } joins)
+            while (await _bootstrap.JoiningAsync(location, database, cancellationToken) is { } joins)
             {
                 try
                 {
@@ -343,7 +343,7 @@ public sealed class OrleansGroups : IAsyncDisposable
                 {
                     // The conflict is expected only if another silo has just added the database to the cluster.
                     // Otherwise rethrow, because every retry would fail in the same way.
-                    if (await _founding.JoiningAsync(location, database, cancellationToken) is not null)
+                    if (await _bootstrap.JoiningAsync(location, database, cancellationToken) is not null)
                         throw;
                 }
             }
@@ -364,7 +364,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         _isStopping = true;
         foreach (OrleansGroup group in Groups)
             group.PublishStopping();
-        await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()).Append(_calls.DrainAsync(OpenCalls.Patience)));
+        await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()).Append(_calls.DrainAsync(OpenCalls.WaitTimeout)));
         // Stop the peers again, because the grain calls that just completed may have activated more of them.
         await Task.WhenAll(Groups.Select(group => group.StopPeersAsync()));
     }
@@ -373,7 +373,7 @@ public sealed class OrleansGroups : IAsyncDisposable
     {
         try
         {
-            _founded.TrySetResult(await _founding.SettleAsync(_stopping.Token));
+            _bootstrapped.TrySetResult(await _bootstrap.SettleAsync(_stopping.Token));
             var catalogue = new GroupCataloguePublisher(this, _grains, _log);
             Hosted.StartReconciling();
             Hosted.StartBalancing(new LeaderBalancerContext(
@@ -382,7 +382,7 @@ public sealed class OrleansGroups : IAsyncDisposable
                 (group, member) => Groups[group.Number].FindSilo(new PeerId(member.PeerId))?.ToString()));
             await Task.WhenAll(
                 supervisor.RunAsync(_stopping.Token), supervisor.CheckForwardedAsync(_stopping.Token), balancer.RunAsync(_stopping.Token),
-                catalogue.RunAsync(_stopping.Token), _founding.FollowAsync(_stopping.Token));
+                catalogue.RunAsync(_stopping.Token), _bootstrap.FollowAsync(_stopping.Token));
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
@@ -392,7 +392,7 @@ public sealed class OrleansGroups : IAsyncDisposable
         {
             OrleansLog.GroupNotOpened(_log, e.Message, e is GroupStartException ? null : e);
             Hosted.Notice(e.Message);
-            _founded.TrySetException(e);
+            _bootstrapped.TrySetException(e);
         }
     }
 

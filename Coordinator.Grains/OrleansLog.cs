@@ -6,7 +6,9 @@ namespace Coordinator.Grains;
 /// <summary>The log messages of the Orleans host. Event IDs 3100 to 3199 are stable.</summary>
 internal static partial class OrleansLog
 {
-    /// <summary>Creates the logger of a class. Categories keep the namespace of earlier releases, because users filter on them.</summary>
+    /// <summary>
+    /// Creates the logger of a class. Categories keep the namespace of earlier releases, because users filter on them.
+    /// </summary>
     public static ILogger For<T>(IServiceProvider services) =>
         services.GetRequiredService<ILoggerFactory>().CreateLogger($"Coordinator.Grains.Orleans.{typeof(T).Name}");
 
@@ -17,7 +19,8 @@ internal static partial class OrleansLog
     public static partial void FoundingWaits(ILogger log, string why);
 
     [LoggerMessage(3102, LogLevel.Critical,
-        "Database {Place} has lost its peers, because its storage ID differs from the one in the membership. Those peers cannot restart from an empty database")]
+        "Database {Place} has lost its peers, because its storage ID differs from the one in the membership. "
+        + "Those peers cannot restart from an empty database")]
     public static partial void PlaceIsLost(ILogger log, string place);
 
     [LoggerMessage(3103, LogLevel.Error, "Failed to activate peer {Peer} on this silo")]
@@ -45,7 +48,8 @@ internal static partial class OrleansLog
     public static partial void GroupNotOpened(ILogger log, string why, Exception? unexpected);
 
     [LoggerMessage(3111, LogLevel.Warning,
-        "{Setting} is {Value} instead of the recommended {Recommended}, which delays the recovery of peers after a silo fails. Call UseCoordinatorMembership to apply the recommended settings")]
+        "{Setting} is {Value} instead of the recommended {Recommended}, which delays the recovery of peers after a silo fails. "
+        + "Call UseCoordinatorMembership to apply the recommended settings")]
     public static partial void MembershipDiffers(ILogger log, string setting, object value, object recommended);
 
     [LoggerMessage(3112, LogLevel.Warning, "Failed to update the group catalog: {Why}")]
@@ -64,7 +68,8 @@ internal static partial class OrleansLog
     public static partial void LookoutWaits(ILogger log, Exception problem);
 
     [LoggerMessage(3117, LogLevel.Warning,
-        "Peer {Peer} is stored on the same PostgreSQL server as the grain directory, so its durability marker cannot detect a rollback. Every activation of a peer on that server must wait for all other voters to respond. Move the grain directory to a separate server")]
+        "Peer {Peer} is stored on the same PostgreSQL server as the grain directory, so its durability marker cannot detect a rollback. "
+        + "Every activation of a peer on that server must wait for all other voters to respond. Move the grain directory to a separate server")]
     public static partial void WitnessOnSameServer(ILogger log, string peer);
 
     [LoggerMessage(3118, LogLevel.Warning,
@@ -92,11 +97,13 @@ internal static partial class OrleansLog
     public static partial void PeerStranded(ILogger log, string peer, string silo);
 
     [LoggerMessage(3127, LogLevel.Error,
-        "Silo {Silo} runs cluster {Other}, but this silo runs cluster {Own}, so both grant the same locks. Correct the connection string of the misconfigured silo and restart it")]
+        "Silo {Silo} runs cluster {Other}, but this silo runs cluster {Own}, so both grant the same locks. "
+        + "Correct the connection string of the misconfigured silo and restart it")]
     public static partial void OtherClusterRuns(ILogger log, string silo, Guid other, Guid own);
 
     [LoggerMessage(3128, LogLevel.Warning,
-        "The Orleans membership table has lost changes, probably in a database restore or failover (stored version {Stored}, known version {Known}). Silos that are missing from the table must restart to rejoin the cluster")]
+        "The Orleans membership table has lost changes, probably in a database restore or failover (stored version {Stored}, known version {Known}). "
+        + "Silos that are missing from the table must restart to rejoin the cluster")]
     public static partial void MembershipRolledBack(ILogger log, int stored, long known);
 
     [LoggerMessage(3125, LogLevel.Debug, "Failed to query another silo for its pending forwarded requests: {Why}")]

@@ -26,7 +26,9 @@ internal static class TestRun
         Directory.Exists("/dev/shm") && new DriveInfo("/dev/shm").AvailableFreeSpace >= MinFreeMemoryBytes ? "/dev/shm" : "/tmp",
         $"{Name}-postgres");
 
-    /// <summary>Redirects the temporary files of this process and its children, and starts the cleanup script.</summary>
+    /// <summary>
+    /// Redirects the temporary files of this process and its children, and starts the cleanup script.
+    /// </summary>
     public static void Start()
     {
         if (_cleanup is not null || OperatingSystem.IsWindows())

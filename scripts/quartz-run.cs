@@ -147,7 +147,8 @@ async Task ReportAsync()
             // A misfire reports the time at which it was detected as its due time. Map it to the preceding scheduled
             // time.
             DateTimeOffset due = Minute(reader.GetFieldValue<DateTimeOffset>(1).AddSeconds(-job)).AddSeconds(job);
-            runs.Add(new Run(job, due, reader.GetString(2), reader.GetBoolean(3), reader.GetFieldValue<DateTimeOffset>(4), reader.IsDBNull(5) ? null : reader.GetFieldValue<DateTimeOffset>(5)));
+            runs.Add(new Run(job, due, reader.GetString(2), reader.GetBoolean(3), reader.GetFieldValue<DateTimeOffset>(4),
+                reader.IsDBNull(5) ? null : reader.GetFieldValue<DateTimeOffset>(5)));
         }
     }
     await using (NpgsqlCommand command = new("select node, began, ended from quartz_stall", connection))
@@ -184,7 +185,8 @@ async Task ReportAsync()
 }
 
 // Allow one extra second, because Quartz.NET needs a moment to record the end of a run.
-bool IsLost(Run run) => losses.Exists(loss => loss.Node == run.Node && loss.Until >= run.Began && loss.From <= run.Began + Work.Duration + TimeSpan.FromSeconds(1));
+bool IsLost(Run run) =>
+    losses.Exists(loss => loss.Node == run.Node && loss.Until >= run.Began && loss.From <= run.Began + Work.Duration + TimeSpan.FromSeconds(1));
 
 internal sealed record Run(int Job, DateTimeOffset Due, string Node, bool IsAgain, DateTimeOffset Began, DateTimeOffset? Ended);
 
@@ -208,7 +210,8 @@ internal sealed class Work : IJob
 
     public async ValueTask Execute(IJobExecutionContext context, CancellationToken cancellationToken = default)
     {
-        DateTimeOffset due = context.Recovering && context.MergedJobDataMap.TryGetValue(SchedulerConstants.FailedJobOriginalTriggerScheduledFireTime, out object? original)
+        DateTimeOffset due = context.Recovering
+            && context.MergedJobDataMap.TryGetValue(SchedulerConstants.FailedJobOriginalTriggerScheduledFireTime, out object? original)
             ? ParseTime(original)
             : context.ScheduledFireTimeUtc ?? context.FireTimeUtc;
         string id = Guid.NewGuid().ToString();

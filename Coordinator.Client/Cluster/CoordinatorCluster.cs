@@ -159,10 +159,10 @@ public class CoordinatorCluster
         ArgumentOutOfRangeException.ThrowIfNegative(request.Group, "group");
         Completion completion =
             await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
-        ClusterAnswer answer = ((Completion.Administered)completion).Answer;
-        return answer.Error == ErrorCode.Ok
-            ? answer
-            : throw new CoordinatorException(answer.Error, $"{answer.Error}. {answer.Message}".TrimEnd());
+        ClusterAnswer response = ((Completion.Administered)completion).Response;
+        return response.Error == ErrorCode.Ok
+            ? response
+            : throw new CoordinatorException(response.Error, $"{response.Error}. {response.Message}".TrimEnd());
     }
 
     private static GroupInfo ToInfo(GroupDescription? group) => new()

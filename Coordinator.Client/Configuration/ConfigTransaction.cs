@@ -92,8 +92,8 @@ public class ConfigTransaction
         if (CommandRules.Check(checkedCommand) is { } problem)
             throw new ArgumentException($"{problem.Code}. {problem.Message}");
         Scope scope = ScopeOf(command.Transaction);
-        CommandAnswer answer = await _configuration.WriteAsync(command, scope, cancellationToken).ConfigureAwait(false);
-        return TransactionResult.Of(command.Transaction, answer);
+        CommandAnswer response = await _configuration.WriteAsync(command, scope, cancellationToken).ConfigureAwait(false);
+        return TransactionResult.Of(command.Transaction, response);
     }
 
     private static Scope ScopeOf(Transaction transaction)

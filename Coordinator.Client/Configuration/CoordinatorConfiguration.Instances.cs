@@ -26,19 +26,19 @@ public partial class CoordinatorConfiguration
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
         if (scope.In(groups) is not { } group)
         {
-            (ErrorCode code, string message) = scope.Refusal(groups);
-            throw Refusal.Of(code, message);
+            (ErrorCode code, string message) = scope.Rejection(groups);
+            throw Rejection.Of(code, message);
         }
         request.Group = group;
         Completion completion = await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
-        return ReportsOf(((Completion.Administered)completion).Answer);
+        return ReportsOf(((Completion.Administered)completion).Response);
     }
 
     /// <summary>Extracts the instance reports from a cluster response.</summary>
     /// <exception cref="CoordinatorException">
     /// The request was rejected, or the server runs an older version that does not support instance reports.
     /// </exception>
-    internal static InstanceReports ReportsOf(ClusterAnswer answer) => answer.Error == ErrorCode.Ok
-        ? answer.Instances ?? throw Refusal.Of(ErrorCode.MemberNotUpgraded, "")
-        : throw Refusal.Of(answer.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : answer.Error, answer.Message);
+    internal static InstanceReports ReportsOf(ClusterAnswer response) => response.Error == ErrorCode.Ok
+        ? response.Instances ?? throw Rejection.Of(ErrorCode.MemberNotUpgraded, "")
+        : throw Rejection.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
 }

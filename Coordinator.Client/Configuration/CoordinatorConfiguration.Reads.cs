@@ -23,10 +23,10 @@ public partial class CoordinatorConfiguration
         Keys.CheckKey(key);
         Query query = Read(options);
         query.GetConfig = new GetConfig { Key = key, Revision = options?.Revision ?? 0 };
-        QueryAnswer answer = await ReadAsync(query, Scope.Of(key), cancellationToken).ConfigureAwait(false);
-        return answer.Error == ErrorCode.KeyNotFound || answer.Entries.Count == 0
+        QueryAnswer response = await ReadAsync(query, Scope.Of(key), cancellationToken).ConfigureAwait(false);
+        return response.Error == ErrorCode.KeyNotFound || response.Entries.Count == 0
             ? null
-            : ConfigEntry.Of(answer.Entries[0], answer.Position);
+            : ConfigEntry.Of(response.Entries[0], response.Position);
     }
 
     /// <summary>Lists the entries whose keys start with a prefix, in ordinal order.</summary>
@@ -154,7 +154,7 @@ public partial class CoordinatorConfiguration
             query.ListConfig = list.Clone();
             Completion.Read read = await AskAsync(query, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
             yield return read;
-            page = read.Answer;
+            page = read.Response;
             if (list.Revision == 0)
                 list.Revision = page.Position?.Revision ?? 0;
             if (page.Entries.Count > 0)
@@ -175,16 +175,16 @@ public partial class CoordinatorConfiguration
     }
 
     private async Task<QueryAnswer> ReadAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false) =>
-        (await AskAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Answer;
+        (await AskAsync(query, scope, cancellationToken, isProbe).ConfigureAwait(false)).Response;
 
     private async Task<Completion.Read> AskAsync(Query query, Scope scope, CancellationToken cancellationToken, bool isProbe = false)
     {
         var read = (Completion.Read)
             await _groups.RunAsync(new QueryOperation(query) { IsProbe = isProbe }, scope, cancellationToken).ConfigureAwait(false);
-        QueryAnswer answer = read.Answer;
-        return answer.Error is ErrorCode.Ok or ErrorCode.KeyNotFound
+        QueryAnswer response = read.Response;
+        return response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound
             ? read
-            : throw Refusal.Of(answer.Error, ErrorText.WithOldestTime(answer), answer.CompactedRevision);
+            : throw Rejection.Of(response.Error, ErrorText.WithOldestTime(response), response.CompactedRevision);
     }
 
     private static string After(ReadOptions? options)

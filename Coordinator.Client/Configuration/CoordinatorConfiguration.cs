@@ -58,9 +58,9 @@ public partial class CoordinatorConfiguration
     {
         PutConfig put = Keys.MakePut(key, value.Span, options?.ContentType ?? "");
         options?.Apply(put);
-        CommandAnswer answer =
+        CommandAnswer response =
             await WriteAsync(new Command { PutConfig = put }, Scope.Of(key), cancellationToken).ConfigureAwait(false);
-        return new ConfigRevision(answer.Result.Revision, answer.Result.Version, answer.Position?.Group ?? 0);
+        return new ConfigRevision(response.Result.Revision, response.Result.Version, response.Position?.Group ?? 0);
     }
 
     /// <summary>Writes a value to a key as JSON. This overload works in trimmed and Native AOT applications.</summary>
@@ -124,9 +124,9 @@ public partial class CoordinatorConfiguration
         Keys.CheckKey(key);
         DeleteConfig delete = new() { Key = key };
         options?.Apply(delete);
-        CommandAnswer answer =
+        CommandAnswer response =
             await WriteAsync(new Command { DeleteConfig = delete }, Scope.Of(key), cancellationToken).ConfigureAwait(false);
-        return answer.Result.Error == ErrorCode.Ok;
+        return response.Result.Error == ErrorCode.Ok;
     }
 
     /// <summary>Creates a transaction that applies several checks and changes atomically.</summary>
@@ -184,18 +184,18 @@ public partial class CoordinatorConfiguration
         Keys.CheckPrefix(prefix);
         Keys.CheckRevision(revision);
         Command command = new() { RollBackConfig = new RollBackConfig { Prefix = prefix, Revision = revision } };
-        CommandAnswer answer =
+        CommandAnswer response =
             await WriteAsync(command, Scope.OfPrefix(prefix), cancellationToken).ConfigureAwait(false);
-        return answer.Result.Revision;
+        return response.Result.Revision;
     }
 
     internal async Task<CommandAnswer> WriteAsync(Command command, Scope scope, CancellationToken cancellationToken)
     {
         Completion completion =
             await _groups.RunAsync(new WriteOperation(command), scope, cancellationToken).ConfigureAwait(false);
-        CommandAnswer answer = ((Completion.Answered)completion).Answer;
-        ErrorCode error = answer.Result?.Error ?? ErrorCode.Internal;
-        return error is ErrorCode.Ok or ErrorCode.KeyNotFound ? answer : throw Refusal.Of(error, answer.Message, quota: answer.Result?.Quota);
+        CommandAnswer response = ((Completion.Responded)completion).Response;
+        ErrorCode error = response.Result?.Error ?? ErrorCode.Internal;
+        return error is ErrorCode.Ok or ErrorCode.KeyNotFound ? response : throw Rejection.Of(error, response.Message, quota: response.Result?.Quota);
     }
 
     private static PutOptions WithContentType(PutOptions? options, string contentType) =>

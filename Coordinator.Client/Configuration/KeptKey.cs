@@ -127,7 +127,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             {
                 return;
             }
-            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException refused && !ErrorRules.IsForGood(refused.Code)))
+            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorRules.NeverExpires(rejected.Code)))
             {
                 await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -3,17 +3,17 @@ namespace Coordinator.Client;
 /// <summary>Suggests existing prefixes when a prefix matches no keys, so that a mistyped prefix is noticed.</summary>
 internal static class NearbyPrefixes
 {
-    private const int FoldersMax = 50;
-    private const int NamedMax = 5;
+    private const int MaxFolders = 50;
+    private const int MaxNamed = 5;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Describes the existing prefixes that are most similar to <paramref name="prefix"/>.</summary>
     /// <returns>A sentence for the user, such as <c>Keys exist under "app/".</c></returns>
     public static async Task<string> DescribeAsync(CoordinatorConfiguration configuration, string prefix, CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         List<string> found = [];
         try
         {
@@ -30,7 +30,7 @@ internal static class NearbyPrefixes
         }
         string wanted = Plain(prefix);
         IEnumerable<string> nearest = found.Distinct().OrderByDescending(folder => Plain(folder) == wanted)
-            .ThenByDescending(folder => Plain(folder).AsSpan().CommonPrefixLength(wanted)).Take(NamedMax);
+            .ThenByDescending(folder => Plain(folder).AsSpan().CommonPrefixLength(wanted)).Take(MaxNamed);
         return $"Keys exist under {string.Join(", ", nearest.Select(folder => $"\"{folder}\""))}.";
     }
 
@@ -45,7 +45,7 @@ internal static class NearbyPrefixes
                 found.Add(guess);
         }
         string after = "";
-        while (found.Count < FoldersMax && await FirstAsync("", first with { After = after }).ConfigureAwait(false) is { } key)
+        while (found.Count < MaxFolders && await FirstAsync("", first with { After = after }).ConfigureAwait(false) is { } key)
         {
             string folder = FolderOf(key);
             found.Add(folder);

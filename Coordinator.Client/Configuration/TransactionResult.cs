@@ -31,18 +31,18 @@ public sealed record TransactionResult
     /// </remarks>
     public IReadOnlyList<StepResult>? Results { get; init; }
 
-    internal static TransactionResult Of(Transaction transaction, CommandAnswer answer)
+    internal static TransactionResult Of(Transaction transaction, CommandAnswer response)
     {
-        CommandResult result = answer.Result;
+        CommandResult result = response.Result;
         bool succeeded = result.Outcome != Outcome.DoneElse;
         int steps = (succeeded ? transaction.Then : transaction.Else).Count;
         return new TransactionResult
         {
             Succeeded = succeeded,
             Revision = result.Revision,
-            Group = answer.Position?.Group ?? 0,
+            Group = response.Position?.Group ?? 0,
             Results = result.Operations.Count == steps
-                ? [.. result.Operations.Select(operation => StepResult.Of(operation, answer.Position))]
+                ? [.. result.Operations.Select(operation => StepResult.Of(operation, response.Position))]
                 : null,
         };
     }

@@ -25,7 +25,7 @@ internal static class Acquires
     {
         Check(request, wait);
         CheckMaxHold(request.MaxHold, groups.Options);
-        request = request with { RefusesDeadlock = request.RefusesDeadlock ?? groups.Options.RefusesDeadlocks };
+        request = request with { RejectsDeadlock = request.RejectsDeadlock ?? groups.Options.RefusesDeadlocks };
         Scope scope = Scope.Of(request.Names);
         TimeSpan start = groups.Clock.Now().Monotonic;
         TimeSpan remaining = wait;
@@ -60,9 +60,10 @@ internal static class Acquires
         }
         // The request passed the client's validation. If a server still reports it as invalid, that server runs an
         // older version that does not support the requested option.
-        catch (CoordinatorException e) when (e.Code == ErrorCode.InvalidRequest && acquire.Request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null })
+        catch (CoordinatorException e)
+            when (e.Code == ErrorCode.InvalidRequest && acquire.Request is { IsUpgradeable: true } or { AtLeast.Ticks: > 0 } or { Run: not null })
         {
-            throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
+            throw Rejection.Of(ErrorCode.MemberNotUpgraded, "");
         }
     }
 

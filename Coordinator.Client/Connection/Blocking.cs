@@ -10,7 +10,7 @@ internal static class Blocking
     /// The maximum time that the disposing thread blocks. It is longer than a client needs to close when the cluster is
     /// unreachable. After this time, the disposal continues in the background.
     /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     public static void Dispose(IAsyncDisposable disposed)
     {
@@ -26,7 +26,7 @@ internal static class Blocking
         {
             SynchronizationContext.SetSynchronizationContext(context);
         }
-        if (Task.WaitAny([ending], Patience) == 0)
+        if (Task.WaitAny([ending], WaitTimeout) == 0)
             ending.GetAwaiter().GetResult();
     }
 }

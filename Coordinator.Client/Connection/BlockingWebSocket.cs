@@ -12,14 +12,14 @@ namespace Coordinator.Client.Connection;
 /// needs the thread pool to respond to pings and to serialize writes. Invariant: only the sending thread writes.
 /// </summary>
 /// <param name="pending">The bytes that were already read after the end of the handshake.</param>
-/// <param name="pingInterval">The ping interval for <see cref="SignsOfLife"/>.</param>
-/// <param name="pingTimeout">The ping timeout for <see cref="SignsOfLife"/>.</param>
+/// <param name="pingInterval">The ping interval for <see cref="ConnectionLiveness"/>.</param>
+/// <param name="pingTimeout">The ping timeout for <see cref="ConnectionLiveness"/>.</param>
 /// <param name="wake">Wakes the sending thread so that it calls <see cref="Tend"/>.</param>
 internal sealed class BlockingWebSocket(
     Stream stream, ReadOnlySpan<byte> pending, TimeSpan pingInterval, TimeSpan pingTimeout, Action wake, Action abort)
     : IMessageSocket
 {
-    private const int ControlBytesMax = 125;
+    private const int MaxControlBytes = 125;
     private const byte Final = 0x80;
     private const byte Masked = 0x80;
 
@@ -29,7 +29,7 @@ internal sealed class BlockingWebSocket(
     /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
-    private readonly SignsOfLife _life = new(pingInterval, pingTimeout, Now);
+    private readonly ConnectionLiveness _life = new(pingInterval, pingTimeout, Now);
     private readonly byte[] _buffer = Buffered(pending);
     private int _from;
     private int _to = pending.Length;
@@ -109,11 +109,11 @@ internal sealed class BlockingWebSocket(
     {
         if (Interlocked.Exchange(ref _pong, null) is { } asked)
             SendControl(OpCode.Pong, asked);
-        (LifeSign sign, TimeSpan wait) = _life.Look(Now);
-        if (sign == LifeSign.Dead)
+        (LivenessAction sign, TimeSpan wait) = _life.Look(Now);
+        if (sign == LivenessAction.Dead)
             throw new WebSocketException("The server did not respond to a ping.");
-        if (sign != LifeSign.None)
-            SendControl(sign == LifeSign.Ask ? OpCode.Ping : OpCode.Pong, []);
+        if (sign != LivenessAction.None)
+            SendControl(sign == LivenessAction.Ask ? OpCode.Ping : OpCode.Pong, []);
         return wait;
     }
 
@@ -152,7 +152,7 @@ internal sealed class BlockingWebSocket(
 
     private byte[] ReadControl(long bytes)
     {
-        if (bytes > ControlBytesMax)
+        if (bytes > MaxControlBytes)
             throw new WebSocketException("The server sent an invalid WebSocket frame.");
         byte[] payload = new byte[bytes];
         ReadExactly(payload);
@@ -190,7 +190,7 @@ internal sealed class BlockingWebSocket(
 
     private void SendControl(OpCode code, ReadOnlySpan<byte> payload)
     {
-        Span<byte> message = stackalloc byte[IMessageSocket.HeaderRoom + ControlBytesMax];
+        Span<byte> message = stackalloc byte[IMessageSocket.HeaderRoom + MaxControlBytes];
         payload.CopyTo(message[IMessageSocket.HeaderRoom..]);
         Send(code, message[..(IMessageSocket.HeaderRoom + payload.Length)]);
     }
@@ -198,7 +198,7 @@ internal sealed class BlockingWebSocket(
     private void Send(OpCode code, Span<byte> message)
     {
         int length = message.Length - IMessageSocket.HeaderRoom;
-        int lengthBytes = length <= ControlBytesMax ? 0 : length <= ushort.MaxValue ? 2 : 8;
+        int lengthBytes = length <= MaxControlBytes ? 0 : length <= ushort.MaxValue ? 2 : 8;
         Span<byte> frame = message[(IMessageSocket.HeaderRoom - 6 - lengthBytes)..];
         frame[0] = (byte)(Final | (byte)code);
         frame[1] = (byte)(Masked | (lengthBytes == 0 ? length : lengthBytes == 2 ? 126 : 127));

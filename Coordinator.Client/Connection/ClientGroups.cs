@@ -161,12 +161,12 @@ internal sealed class ClientGroups : IAsyncDisposable
     {
         if (scope.In(count) is not { } group)
         {
-            (ErrorCode code, string message) = scope.Refusal(count);
-            throw Refusal.Of(code, message);
+            (ErrorCode code, string message) = scope.Rejection(count);
+            throw Rejection.Of(code, message);
         }
         return _only is not { } only || only == group
             ? group
-            : throw Refusal.Of(ErrorCode.SpansGroups,
+            : throw Rejection.Of(ErrorCode.SpansGroups,
                 $"The session belongs to group {only}, but the request is for group {group}. Create a session for the request's namespace.");
     }
 

@@ -25,7 +25,7 @@ internal static partial class ClientLog
             case ClientEvent.Connected(var endpoint, var siloId):
                 Connected(log, isWithinProcess ? LogLevel.Debug : LogLevel.Information, group, endpoint, siloId);
                 break;
-            case ClientEvent.AnotherCluster(var endpoint, var clusterId, var former):
+            case ClientEvent.ClusterChangeCheck(var endpoint, var clusterId, var former):
                 AnotherCluster(log, endpoint, clusterId, former);
                 break;
             case ClientEvent.NotConnected(var endpoint, var reason, var isRepeated):
@@ -38,7 +38,7 @@ internal static partial class ClientLog
             case ClientEvent.SessionOpened(var sessionId, var ttl):
                 SessionOpened(log, group, sessionId, ttl);
                 break;
-            case ClientEvent.SessionRefused(var code, var reason):
+            case ClientEvent.SessionRejected(var code, var reason):
                 SessionRefused(log, group, code, reason);
                 break;
             case ClientEvent.SessionLost(var sessionId, var reason, var isStopping):

@@ -19,7 +19,7 @@ namespace Coordinator.Client.Connection;
 /// </remarks>
 internal sealed class ClientLoop
 {
-    private static readonly TimeSpan TimerMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(1);
 
     private readonly ClientGroups _groups;
     private readonly CoordinatorClientOptions _options;
@@ -81,7 +81,7 @@ internal sealed class ClientLoop
             _timer = clock.Time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    public DialMemory Dials { get; } = new();
+    public ConnectionAttemptState Dials { get; } = new();
 
     /// <summary>The ID of the current session, or <see langword="null"/> if there is none.</summary>
     public long? SessionId => Volatile.Read(ref _sessionId) is > 0 and var id ? id : null;
@@ -193,7 +193,7 @@ internal sealed class ClientLoop
                 {
                     // The call was forwarded to another group's loop after this input was posted, so forward the input
                     // too.
-                    if (input.Call?.PassedOnTo is { } other && other != this)
+                    if (input.Call?.ForwardedTo is { } other && other != this)
                     {
                         other.Post(input);
                         continue;
@@ -263,7 +263,7 @@ internal sealed class ClientLoop
             case LoopInputKind.Disconnected:
                 _machine.Disconnected(input.Link!.Number, input.Reason, now);
                 if (input.Code != ErrorCode.Ok && input.Link == _link)
-                    RefuseUnsent(input.Code, input.Reason, now);
+                    RejectUnsent(input.Code, input.Reason, now);
                 break;
             case LoopInputKind.DeadlinePassed:
                 _machine.HostLost(input.Monitor!.Subject, now);
@@ -301,10 +301,10 @@ internal sealed class ClientLoop
     /// Immediately fails all calls that have not been sent yet. It is called after a connection error that would also
     /// occur on the next connection attempt.
     /// </summary>
-    private void RefuseUnsent(ErrorCode code, string reason, ClientInstant now)
+    private void RejectUnsent(ErrorCode code, string reason, ClientInstant now)
     {
         foreach (PendingCall call in _calls.ToArray())
-            _machine.Refuse(call.Operation, code, reason, now);
+            _machine.Reject(call.Operation, code, reason, now);
     }
 
     private void Execute(List<(PendingCall Call, Completion Completion)> ended)
@@ -316,13 +316,13 @@ internal sealed class ClientLoop
             switch (effect)
             {
                 case ClientEffect.Send send:
-                    TellLosses();
+                    AwaitLostTokens();
                     if (_link is { } link && link.Number == send.Link)
                         link.Send(send.Frame);
                     _hasSent = true;
                     break;
                 case ClientEffect.Completed completed:
-                    TellLosses();
+                    AwaitLostTokens();
                     Complete((PendingCall)completed.Caller, completed.Completion, ended);
                     break;
                 case ClientEffect.Arrived arrived:
@@ -381,12 +381,12 @@ internal sealed class ClientLoop
                     break;
             }
         }
-        TellLosses();
+        AwaitLostTokens();
     }
 
     private SocketLink Open(int number, string endpoint)
     {
-        SocketLink opening = new(number, endpoint, _options, _machineOptions.SilenceMax, this);
+        SocketLink opening = new(number, endpoint, _options, _machineOptions.MaxSilence, this);
         opening.Start();
         return opening;
     }
@@ -401,7 +401,7 @@ internal sealed class ClientLoop
     /// Waits until the LostToken is canceled for every session, lock and lease that was lost in the current loop
     /// iteration.
     /// </summary>
-    private void TellLosses()
+    private void AwaitLostTokens()
     {
         foreach (LossMonitor monitor in _justLost)
             monitor.AwaitToken();
@@ -430,8 +430,8 @@ internal sealed class ClientLoop
     {
         if (scope.In(_groups.Count) is not { } group)
         {
-            (ErrorCode code, string message) = scope.Refusal(_groups.Count);
-            ended.Add((call, new Completion.Refused(code, message)));
+            (ErrorCode code, string message) = scope.Rejection(_groups.Count);
+            ended.Add((call, new Completion.Rejected(code, message)));
             return;
         }
         ClientLoop? loop;
@@ -443,7 +443,7 @@ internal sealed class ClientLoop
         // in starting the thread.
         catch (CoordinatorException e)
         {
-            ended.Add((call, new Completion.Refused(e.Code, e.Message)));
+            ended.Add((call, new Completion.Rejected(e.Code, e.Message)));
             return;
         }
         if (loop is null)
@@ -453,7 +453,7 @@ internal sealed class ClientLoop
         }
         loop.Post(new LoopInput(LoopInputKind.Submit, call));
         // Set this after posting, so that no input about the call reaches the other loop before the call itself.
-        call.PassedOnTo = loop;
+        call.ForwardedTo = loop;
     }
 
     private void OpenMonitor(Session session, SessionLifetime lifetime)
@@ -521,7 +521,7 @@ internal sealed class ClientLoop
             return Timeout.InfiniteTimeSpan;
         TimeSpan dueIn = until - _clock.Now().Monotonic;
         // Timers use whole milliseconds. Round up so that the tick does not fire before its deadline.
-        return TimeSpan.FromMilliseconds(Math.Ceiling(Math.Clamp(dueIn.TotalMilliseconds, 0, TimerMax.TotalMilliseconds)));
+        return TimeSpan.FromMilliseconds(Math.Ceiling(Math.Clamp(dueIn.TotalMilliseconds, 0, MaxTimer.TotalMilliseconds)));
     }
 
     private static TimeSpan Shorter(TimeSpan a, TimeSpan b) =>
@@ -561,7 +561,7 @@ internal sealed class ClientLoop
         _timer?.Dispose();
         Dials.End();
         // Allow a short time for the close handshake, but do not wait for a server that has stopped reading.
-        _link?.Close(_machineOptions.SilenceMax);
+        _link?.Close(_machineOptions.MaxSilence);
         _next?.Leave();
         foreach (LoopInput input in _inbox.Close())
         {

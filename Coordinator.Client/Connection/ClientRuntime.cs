@@ -12,13 +12,13 @@ namespace Coordinator.Client.Connection;
 /// </summary>
 internal sealed class ClientRuntime : IAsyncDisposable
 {
-    private readonly int _openCallsMax;
+    private readonly int _maxOpenCalls;
     private readonly IClientPlatform? _platform;
     private int _openCalls;
 
     public ClientRuntime(ClientGroups groups, int group)
     {
-        _openCallsMax = groups.Options.OpenRequestsMax;
+        _maxOpenCalls = groups.Options.OpenRequestsMax;
         _platform = groups.Options.Platform;
         Loop = new ClientLoop(groups, group, groups.Clock);
         Loop.Start();
@@ -43,7 +43,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
             // Reject calls above the limit on open requests here, so that they cannot accumulate in the loop's queue.
             // Acquire requests are limited by the state machine instead, because only the state machine knows which of
             // them count toward the limit.
-            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _openCallsMax && !operation.IsAlwaysLetIn)
+            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
                 throw TooMany();
             Activity? span = ClientSpans.Begin(operation);
             Completion? completion = null;
@@ -75,7 +75,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
         StreamCall call = new(stream);
         try
         {
-            if (Interlocked.Increment(ref _openCalls) > _openCallsMax)
+            if (Interlocked.Increment(ref _openCalls) > _maxOpenCalls)
                 throw TooMany();
             Loop.Post(new LoopInput(LoopInputKind.Submit, call));
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
@@ -146,7 +146,7 @@ internal sealed class ClientRuntime : IAsyncDisposable
             },
             null);
 
-    private void Post(PendingCall call, LoopInput input) => (call.PassedOnTo ?? Loop).Post(input);
+    private void Post(PendingCall call, LoopInput input) => (call.ForwardedTo ?? Loop).Post(input);
 
     /// <summary>
     /// Returns the exception to throw for a failed operation, or <see langword="null"/> if the operation completed with
@@ -156,17 +156,17 @@ internal sealed class ClientRuntime : IAsyncDisposable
     {
         Completion.Cancelled => new OperationCanceledException(cancellationToken),
         Completion.Stopped => Disposed(),
-        Completion.TimedOut(var message, var refusal) => new CoordinatorTimeoutException(message) { Refusal = refusal },
+        Completion.TimedOut(var message, var rejection) => new CoordinatorTimeoutException(message) { Refusal = rejection },
         Completion.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
-        Completion.Refused { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
-        Completion.Refused(var code, var message, var quota) => Refusal.Of(code, message, quota: quota),
+        Completion.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
+        Completion.Rejected(var code, var message, var quota) => Rejection.Of(code, message, quota: quota),
         Completion.StreamEnded(var code, var message, var compactedRevision, var quota) =>
-            Refusal.Of(code, message, compactedRevision, quota),
+            Rejection.Of(code, message, compactedRevision, quota),
         _ => null,
     };
 
     private TooManyOpenRequestsException TooMany() =>
-        new($"The client has reached its limit of {_openCallsMax} open requests. Reduce the concurrency or increase OpenRequestsMax.");
+        new($"The client has reached its limit of {_maxOpenCalls} open requests. Reduce the concurrency or increase OpenRequestsMax.");
 
     private static ObjectDisposedException Disposed() => new(nameof(CoordinatorClient));
 }

@@ -12,7 +12,7 @@ internal interface IClientPlatform
     /// Whether the test has paused the client or disconnected it from the network, so that requests get no response
     /// until a later step of the test.
     /// </summary>
-    bool HearsNothing { get; }
+    bool IsUnreachable { get; }
 
     /// <summary>Opens a connection synchronously.</summary>
     /// <exception cref="IOException">The server is unreachable.</exception>

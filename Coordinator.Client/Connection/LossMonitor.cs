@@ -12,12 +12,12 @@ internal sealed class LossMonitor : IDisposable
 {
     // The maximum time that a caller blocks while the client checks whether the session is still valid after a wall
     // clock jump. It is longer than the time that the client allows the cluster for that check.
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     private readonly LossMonitor? _session;
     private readonly ClientClock _clock;
     private readonly TimeSpan _checkInterval;
-    private readonly Action<LossMonitor, bool> _tell;
+    private readonly Action<LossMonitor, bool> _report;
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _releaseRequested;
 
@@ -25,8 +25,8 @@ internal sealed class LossMonitor : IDisposable
     // because user callbacks on LostToken can block.
     private readonly CancellationTokenSource? _dependents;
     private readonly CancellationTokenRegistration _withSession;
-    private CancellationTokenSource? _lostApart;
-    private bool _isToldApart;
+    private CancellationTokenSource? _isolatedLost;
+    private bool _isIsolatedCanceled;
     private readonly Lock _gate = new();
     private ITimer? _timer;
     private bool _isWatched;
@@ -44,19 +44,19 @@ internal sealed class LossMonitor : IDisposable
     /// <param name="session">
     /// The monitor of the owning session, or <see langword="null"/> if the subject has no session.
     /// </param>
-    /// <param name="tell">
+    /// <param name="report">
     /// Called with <see langword="true"/> when the subject is lost, or with <see langword="false"/> when a caller needs
     /// to know immediately whether it is lost.
     /// </param>
     public LossMonitor(
         object subject, SessionLifetime? lifetime, LossMonitor? session, TimeSpan checkInterval, ClientClock clock,
-        Action<LossMonitor, bool> tell)
+        Action<LossMonitor, bool> report)
     {
         Subject = subject;
         _session = session;
         _clock = clock;
         _checkInterval = checkInterval;
-        _tell = tell;
+        _report = report;
         _lost = NewToken();
         _releaseRequested = NewToken();
         _dependents = session is null ? new CancellationTokenSource() : null;
@@ -97,7 +97,7 @@ internal sealed class LossMonitor : IDisposable
     {
         Check();
         if (IsInDoubt)
-            AwaitAnswer();
+            AwaitResponse();
         AwaitToken();
         return _lost.Token;
     }
@@ -106,14 +106,14 @@ internal sealed class LossMonitor : IDisposable
     /// A token that is canceled together with LostToken but on a separate thread, so that blocking LostToken callbacks
     /// cannot delay it.
     /// </summary>
-    public CancellationToken LostApart
+    public CancellationToken IsolatedLostToken
     {
         get
         {
             lock (_gate)
-                _lostApart ??= NewToken();
-            TellApart();
-            return _lostApart.Token;
+                _isolatedLost ??= NewToken();
+            CancelIsolatedToken();
+            return _isolatedLost.Token;
         }
     }
 
@@ -175,7 +175,7 @@ internal sealed class LossMonitor : IDisposable
             return;
         // Mark the session's locks as lost first, because application code is running under their protection.
         _dependents?.Cancel();
-        TellApart();
+        CancelIsolatedToken();
         _clock.Platform?.BeginCancelling(_lost.Token);
         DeadlineThreads.OfProcess.Cancel(_lost);
         StopTimer();
@@ -202,16 +202,16 @@ internal sealed class LossMonitor : IDisposable
         StopTimer();
     }
 
-    private void TellApart()
+    private void CancelIsolatedToken()
     {
         lock (_gate)
         {
-            if (_lostApart is null || !IsLost || _isToldApart)
+            if (_isolatedLost is null || !IsLost || _isIsolatedCanceled)
                 return;
-            _isToldApart = true;
+            _isIsolatedCanceled = true;
         }
-        _clock.Platform?.BeginCancelling(_lostApart.Token);
-        DeadlineThreads.OfProcess.Cancel(_lostApart);
+        _clock.Platform?.BeginCancelling(_isolatedLost.Token);
+        DeadlineThreads.OfProcess.Cancel(_isolatedLost);
     }
 
     private CancellationTokenSource NewToken()
@@ -234,17 +234,17 @@ internal sealed class LossMonitor : IDisposable
         }
     }
 
-    private void AwaitAnswer()
+    private void AwaitResponse()
     {
-        _tell(this, false);
+        _report(this, false);
         // Use real time, because a test clock might not advance.
         long since = Stopwatch.GetTimestamp();
         while (IsInDoubt)
         {
-            if (Stopwatch.GetElapsedTime(since) > AnswerMax)
+            if (Stopwatch.GetElapsedTime(since) > MaxResponse)
             {
                 Lose();
-                _tell(this, true);
+                _report(this, true);
                 return;
             }
             Thread.Sleep(1);
@@ -271,6 +271,6 @@ internal sealed class LossMonitor : IDisposable
         if (IsLost || LossDueIn(_clock.Now()) > TimeSpan.Zero)
             return;
         Lose();
-        _tell(this, true);
+        _report(this, true);
     }
 }

@@ -7,10 +7,10 @@ namespace Coordinator.Client.Connection;
 /// The step continues if the attempt is aborted, and the next attempt uses its result. This class is thread-safe and
 /// runs only on its callers' threads.
 /// </summary>
-/// <param name="ageMax">
+/// <param name="maxAge">
 /// The age after which an earlier run of the step is ignored and the step is started again.
 /// </param>
-internal sealed class OngoingWork<T>(TimeSpan ageMax)
+internal sealed class OngoingWork<T>(TimeSpan maxAge)
 {
     private readonly Lock _gate = new();
     private TaskCompletionSource<T>? _begun;
@@ -25,7 +25,7 @@ internal sealed class OngoingWork<T>(TimeSpan ageMax)
         }
     }
 
-    private bool IsOld => Stopwatch.GetElapsedTime(_begunAt) > ageMax;
+    private bool IsOld => Stopwatch.GetElapsedTime(_begunAt) > maxAge;
 
     /// <summary>
     /// Runs <paramref name="work"/>, unless an earlier caller's work is still running or has an unused result.

@@ -17,7 +17,7 @@ internal class PendingCall(Operation operation)
     /// <summary>
     /// The loop of the group that the call was forwarded to, or <see langword="null"/> if it was not forwarded.
     /// </summary>
-    public ClientLoop? PassedOnTo
+    public ClientLoop? ForwardedTo
     {
         get => Volatile.Read(ref _passedOnTo);
         set => Volatile.Write(ref _passedOnTo, value);

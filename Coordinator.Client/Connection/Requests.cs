@@ -30,18 +30,18 @@ internal static class Requests
         if (giveUpAt is { } end)
             operation.GiveUpAt = end;
         Completion completion = await groups.RunAsync(operation, scope, cancellationToken).ConfigureAwait(false);
-        QueryAnswer answer = ((Completion.Read)completion).Answer;
-        return answer.Error == ErrorCode.Ok || answer.Error == allowed
-            ? answer
-            : throw Refusal.Of(answer.Error, answer.Message);
+        QueryAnswer response = ((Completion.Read)completion).Response;
+        return response.Error == ErrorCode.Ok || response.Error == allowed
+            ? response
+            : throw Rejection.Of(response.Error, response.Message);
     }
 
     private static CommandResult ResultOf(Completion completion, ErrorCode? allowed)
     {
-        CommandAnswer answer = ((Completion.Answered)completion).Answer;
-        CommandResult result = answer.Result ?? new CommandResult { Error = ErrorCode.Internal };
+        CommandAnswer response = ((Completion.Responded)completion).Response;
+        CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
         return result.Error == ErrorCode.Ok || result.Error == allowed
             ? result
-            : throw Refusal.Of(result.Error, answer.Message, quota: result.Quota);
+            : throw Rejection.Of(result.Error, response.Message, quota: result.Quota);
     }
 }

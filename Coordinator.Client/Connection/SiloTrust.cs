@@ -17,7 +17,7 @@ internal static class SiloTrust
         security.RemoteCertificateValidationCallback = trust;
         // The .NET runtime builds a certificate chain before it invokes the callback. This policy applies only to that
         // chain, which does not decide whether the certificate is trusted.
-        security.CertificateChainPolicy = trust is null ? null : TrustedAuthority.OfWhatIsHere();
+        security.CertificateChainPolicy = trust is null ? null : TrustedAuthority.CreateOfflinePolicy();
     }
 
     /// <summary>Creates the certificate validation callback for the options.</summary>

@@ -15,7 +15,7 @@ namespace Coordinator.Client.Connection;
 /// <param name="stalled">Called repeatedly while a write is blocked. See <see cref="SocketStream"/>.</param>
 /// <param name="wake">Wakes the sending thread. See <see cref="BlockingWebSocket"/>.</param>
 internal sealed class SocketDialer(
-    CoordinatorClientOptions options, DialMemory memory, TimeSpan stallMax, Action stalled, Action wake)
+    CoordinatorClientOptions options, ConnectionAttemptState memory, TimeSpan maxStall, Action stalled, Action wake)
 {
     // A watch can be idle for days. Pings distinguish an idle server from a dead one.
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(5);
@@ -126,7 +126,7 @@ internal sealed class SocketDialer(
     private Stream Connect(Socket socket, IPAddress[] addresses, Uri uri, SslClientAuthenticationOptions security)
     {
         socket.Connect(addresses, uri.Port);
-        SocketStream stream = new(socket, stallMax, stalled);
+        SocketStream stream = new(socket, maxStall, stalled);
         stream.LimitStalls();
         if (uri.Scheme == Uri.UriSchemeWs)
             return stream;
@@ -141,7 +141,7 @@ internal sealed class SocketDialer(
         {
             secured.AuthenticateAsClient(security);
         }
-        catch (AuthenticationException e) when (WhatIsTrusted(security) is { } trusted)
+        catch (AuthenticationException e) when (DescribeTrust(security) is { } trusted)
         {
             throw new AuthenticationException($"{e.Message.TrimEnd('.')}. {trusted}", e);
         }
@@ -149,11 +149,12 @@ internal sealed class SocketDialer(
 
     /// <summary>Describes the trusted certificates for an error message.</summary>
     /// <returns><see langword="null"/> if a user callback or a fingerprint validates the certificate.</returns>
-    private string? WhatIsTrusted(SslClientAuthenticationOptions security)
+    private string? DescribeTrust(SslClientAuthenticationOptions security)
     {
         if (options.CertificateAuthority is { } file)
             return $"The client trusts only certificates for {security.TargetHost} that are signed by an authority in {file}.";
         return security.RemoteCertificateValidationCallback is not null ? null
-            : "The client trusts only the system's certificate authorities. If another authority signed the server's certificate, specify its file in " + $"{nameof(CoordinatorClientOptions.CertificateAuthority)} or with coordctl --ca.";
+            : "The client trusts only the system's certificate authorities. If another authority signed the server's certificate, specify its file in "
+                + $"{nameof(CoordinatorClientOptions.CertificateAuthority)} or with coordctl --ca.";
     }
 }

@@ -28,14 +28,14 @@ internal sealed class SocketLink
     private volatile IMessageSocket? _socket;
     private volatile string? _reason;
 
-    public SocketLink(int number, string endpoint, CoordinatorClientOptions options, TimeSpan silenceMax, ClientLoop loop)
+    public SocketLink(int number, string endpoint, CoordinatorClientOptions options, TimeSpan maxSilence, ClientLoop loop)
     {
         Number = number;
         _uri = ClientEndpoint.ConnectUri(endpoint);
         _loop = loop;
         _platform = options.Platform;
         _start = options.StartThread ?? (static thread => thread.UnsafeStart());
-        _dialer = new SocketDialer(options, loop.Dials, silenceMax, stalled: loop.TakeTurn, wake: loop.Wake);
+        _dialer = new SocketDialer(options, loop.Dials, maxSilence, stalled: loop.TakeTurn, wake: loop.Wake);
         _reader = new Thread(Run) { IsBackground = true, Name = "Coordinator client, reading" };
     }
 
@@ -98,10 +98,10 @@ internal sealed class SocketLink
     }
 
     /// <summary>
-    /// Flushes the queued frames, sends a close frame, and waits up to <paramref name="patience"/> for the server to
+    /// Flushes the queued frames, sends a close frame, and waits up to <paramref name="timeout"/> for the server to
     /// close.
     /// </summary>
-    public void Close(TimeSpan patience)
+    public void Close(TimeSpan timeout)
     {
         try
         {
@@ -110,7 +110,7 @@ internal sealed class SocketLink
                 while (Write() == TimeSpan.Zero)
                     continue;
                 socket.SendClose();
-                _reader.Join(patience);
+                _reader.Join(timeout);
             }
         }
         // If the close handshake fails, abort the connection instead.

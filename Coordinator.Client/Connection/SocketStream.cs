@@ -7,8 +7,8 @@ namespace Coordinator.Client.Connection;
 /// A blocking stream over a connected socket that does not depend on the thread pool. A blocked write calls
 /// <paramref name="stalled"/> repeatedly, so that the thread can continue its other work.
 /// </summary>
-/// <param name="stallMax">The time without write progress after which the server is considered dead.</param>
-internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stalled) : Stream
+/// <param name="maxStall">The time without write progress after which the server is considered dead.</param>
+internal sealed class SocketStream(Socket socket, TimeSpan maxStall, Action stalled) : Stream
 {
     // The maximum size of one send call. A socket that reports being writable always accepts this many bytes. A larger
     // send could block partway, and a send that times out does not report how much it has sent.
@@ -34,7 +34,7 @@ internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stal
     /// </summary>
     public void LimitStalls()
     {
-        socket.SendTimeout = (int)Math.Ceiling(stallMax.TotalMilliseconds);
+        socket.SendTimeout = (int)Math.Ceiling(maxStall.TotalMilliseconds);
         UnsentBytes.Limit(socket);
     }
 
@@ -67,7 +67,7 @@ internal sealed class SocketStream(Socket socket, TimeSpan stallMax, Action stal
         long since = Stopwatch.GetTimestamp();
         while (!socket.Poll(StallInterval, SelectMode.SelectWrite))
         {
-            if (Stopwatch.GetElapsedTime(since) > stallMax)
+            if (Stopwatch.GetElapsedTime(since) > maxStall)
                 throw new SocketException((int)SocketError.TimedOut);
             stalled();
         }

@@ -46,7 +46,7 @@ internal static class TrustedAuthority
     /// Creates a chain policy that uses only locally available certificates. By default, .NET downloads missing
     /// certificates, which can take longer than the connection timeout if the network drops those requests.
     /// </summary>
-    public static X509ChainPolicy OfWhatIsHere() => new()
+    public static X509ChainPolicy CreateOfflinePolicy() => new()
     {
         TrustMode = X509ChainTrustMode.CustomRootTrust,
         RevocationMode = X509RevocationMode.NoCheck,
@@ -59,7 +59,7 @@ internal static class TrustedAuthority
     public static bool HasSigned(X509Certificate2Collection authorities, X509Certificate certificate, X509Chain? sent, string purpose)
     {
         using X509Chain chain = new();
-        chain.ChainPolicy = OfWhatIsHere();
+        chain.ChainPolicy = CreateOfflinePolicy();
         chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
         chain.ChainPolicy.ApplicationPolicy.Add(new Oid(purpose));
         // X509Chain can trust only root certificates, but the configured authority can be an intermediate certificate.

@@ -9,12 +9,12 @@ namespace Coordinator.Client.Connection;
 /// <summary>Sends the WebSocket upgrade request over a blocking stream and reads the response headers.</summary>
 internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
 {
-    private const int HeadBytesMax = 64 * 1024;
+    private const int MaxHeadBytes = 64 * 1024;
 
     /// <summary>The first byte of the alert that a TLS server sends in response to a plaintext request.</summary>
     private const byte TlsAlert = 0x15;
 
-    private readonly byte[] _received = new byte[HeadBytesMax];
+    private readonly byte[] _received = new byte[MaxHeadBytes];
     private int _headBytes;
     private int _receivedBytes;
 
@@ -32,17 +32,17 @@ internal sealed class UpgradeHandler(Func<Stream> connect) : HttpMessageHandler
         Stream.Write(Encoding.Latin1.GetBytes(HeadOf(request)));
         while (!TryFindEnd())
         {
-            int read = _receivedBytes == HeadBytesMax ? 0 : Stream.Read(_received.AsSpan(_receivedBytes));
+            int read = _receivedBytes == MaxHeadBytes ? 0 : Stream.Read(_received.AsSpan(_receivedBytes));
             if (read == 0)
-                throw new WebSocketException(WhyNoEnd());
+                throw new WebSocketException(DescribeIncompleteResponse());
             _receivedBytes += read;
         }
-        HttpResponseMessage answer = Parse(Encoding.Latin1.GetString(_received, 0, _headBytes));
-        StatusCode = answer.StatusCode;
-        return Task.FromResult(answer);
+        HttpResponseMessage response = Parse(Encoding.Latin1.GetString(_received, 0, _headBytes));
+        StatusCode = response.StatusCode;
+        return Task.FromResult(response);
     }
 
-    private string WhyNoEnd() => Stream is not SslStream && (_receivedBytes == 0 || _received[0] == TlsAlert)
+    private string DescribeIncompleteResponse() => Stream is not SslStream && (_receivedBytes == 0 || _received[0] == TlsAlert)
         ? "The server closed the connection without a response. If it uses TLS, change the address from http:// to https://."
         : "The response to the WebSocket handshake is incomplete.";
 

@@ -130,7 +130,7 @@ public sealed record AcquireOptions
         Label = Label ?? "",
         TraceId = TraceId ?? CurrentTraceId,
         IsReentrant = IsReentrant,
-        RefusesDeadlock = RefusesDeadlock,
+        RejectsDeadlock = RefusesDeadlock,
         IsKept = KeepAfterRelease,
     };
 

@@ -20,7 +20,7 @@ public abstract class CoordinatorHoldings
     /// The maximum time spent looking up a lock's current holders for the message of a
     /// <see cref="LockNotAcquiredException"/>. The limit ensures that the caller still gets the exception promptly.
     /// </summary>
-    private static readonly TimeSpan ReasonMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxReason = TimeSpan.FromSeconds(2);
 
     private readonly HoldingKind _kind;
 
@@ -139,7 +139,7 @@ public abstract class CoordinatorHoldings
         IReadOnlyList<string> names, TimeSpan wait, CancellationToken cancellationToken)
     {
         HoldingDescription? description = null;
-        TimeSpan giveUpAt = Groups.Clock.Now().Monotonic + ReasonMax;
+        TimeSpan giveUpAt = Groups.Clock.Now().Monotonic + MaxReason;
         foreach (string name in names)
         {
             description = await WhyAsync(name, giveUpAt, cancellationToken).ConfigureAwait(false);
@@ -169,9 +169,9 @@ public abstract class CoordinatorHoldings
         string name, CancellationToken cancellationToken, TimeSpan? giveUpAt = null)
     {
         Query query = new() { GetLock = new GetLock { Kind = _kind, Name = name } };
-        QueryAnswer answer =
+        QueryAnswer response =
             await Groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.LockNotFound, giveUpAt).ConfigureAwait(false);
-        return answer.Locks.Count == 0 ? null : HoldingDescription.Of(answer.Locks[0]);
+        return response.Locks.Count == 0 ? null : HoldingDescription.Of(response.Locks[0]);
     }
 
     private async IAsyncEnumerable<HoldingDescription> ListInOrderAsync(

@@ -43,7 +43,8 @@ public sealed record HoldingDescription
     /// <summary>Returns a one-line summary of the holders and waiters.</summary>
     /// <returns>The summary, which is intended for display.</returns>
     public override string ToString() =>
-        $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}" + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
+        $"\"{Name}\" is {(Kind == HoldingKind.Election ? "led" : "held")} by {(Holders.Count == 0 ? "no one" : string.Join(", ", Holders))}"
+            + $"{(HoldersLeftOut > 0 ? $" and {HoldersLeftOut} others" : "")}; "
         + (Delay > TimeSpan.Zero ? $"it is unavailable for another {Delay} after its last holder; " : "")
         + $"{Waiters.Count + WaitersLeftOut} {(Waiters.Count + WaitersLeftOut == 1 ? "request is" : "requests are")} waiting.";
 

@@ -109,7 +109,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// A token like <see cref="LostToken"/> whose cancellation cannot be delayed by blocking <see cref="LostToken"/>
     /// callbacks.
     /// </summary>
-    internal CancellationToken LostApart => _monitor is null ? LostToken : _monitor.LostApart;
+    internal CancellationToken IsolatedLostToken => _monitor is null ? LostToken : _monitor.IsolatedLostToken;
 
     /// <summary>
     /// Prevents the client from releasing this lock when it shuts down. If the lock is still held at that point, it
@@ -198,13 +198,13 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     {
         // Skip the query for a mock handle, which has no cluster, and for a client that a test has paused or
         // disconnected.
-        if (Holding is null || Runtime.Platform is { HearsNothing: true })
+        if (Holding is null || Runtime.Platform is { IsUnreachable: true })
             return null;
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LostToken);
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LostToken);
         try
         {
             bool[] held = await Task.WhenAll(
-                Enumerable.Range(0, Holding.Request.Names.Count).Select(part => IsHeldInLogAsync(part, patience.Token))).ConfigureAwait(false);
+                Enumerable.Range(0, Holding.Request.Names.Count).Select(part => IsHeldInLogAsync(part, timeout.Token))).ConfigureAwait(false);
             return Array.TrueForAll(held, one => one);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -223,7 +223,7 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
         Query query = new() { GetLock = new GetLock { Kind = key.Kind, Name = key.Name, SessionId = SessionId } };
         // Mark the query as a probe, which exempts it from the client's limit on open requests.
         Completion completion = await Runtime.RunAsync(new QueryOperation(query) { IsProbe = true }, cancellationToken).ConfigureAwait(false);
-        return ((Completion.Read)completion).Answer.Locks.SelectMany(described => described.Holders)
+        return ((Completion.Read)completion).Response.Locks.SelectMany(described => described.Holders)
             .Any(holder => holder.SessionId == SessionId && holder.Token == FencingToken);
     }
 

@@ -28,14 +28,14 @@ public partial class CoordinatorJobs
     {
         Completion completion = await _groups
             .RunAsync(new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken).ConfigureAwait(false);
-        (CommandAnswer answer, long session) = (Completion.Answered)completion;
-        return answer.Result.Error switch
+        (CommandAnswer response, long session) = (Completion.Responded)completion;
+        return response.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
             // The request passed the client's validation. If a server still reports it as invalid, that server runs an
             // older version that does not support jobs.
-            ErrorCode.InvalidRequest => throw Refusal.Of(ErrorCode.MemberNotUpgraded, ""),
-            _ => throw Refusal.Of(answer.Result.Error, answer.Message, quota: answer.Result.Quota),
+            ErrorCode.InvalidRequest => throw Rejection.Of(ErrorCode.MemberNotUpgraded, ""),
+            _ => throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
         };
     }
 
@@ -53,16 +53,16 @@ public partial class CoordinatorJobs
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
             new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-        return result.Error == ErrorCode.Ok ? result.Token : throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
+        return result.Error == ErrorCode.Ok ? result.Token : throw Rejection.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
-        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = PastRunsMax } };
-        QueryAnswer answer = await _groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
-        return answer.Jobs.FirstOrDefault();
+        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = MaxPastRuns } };
+        QueryAnswer response = await _groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+        return response.Jobs.FirstOrDefault();
     }
 
     /// <summary>

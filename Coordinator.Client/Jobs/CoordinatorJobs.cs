@@ -13,7 +13,7 @@ namespace Coordinator.Client;
 /// </remarks>
 public partial class CoordinatorJobs
 {
-    private const int PastRunsMax = 20;
+    private const int MaxPastRuns = 20;
 
     private readonly ClientGroups _groups;
 

@@ -50,6 +50,6 @@ public class JobRun : HoldingHandle
     /// considered lost.
     /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask))]
-    internal async Task ToldAsync(CancellationToken cancellationToken) =>
+    internal async Task WaitUntilReportedAsync(CancellationToken cancellationToken) =>
         await Runtime.ReleasedAsync(Holding, cancellationToken).ConfigureAwait(false);
 }

@@ -101,6 +101,6 @@ public class ReaderWriterLockHandle : HoldingHandle
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)
-            throw Refusal.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
+            throw Rejection.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }

@@ -146,7 +146,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public Holding? Unmeasured { get; set; }
 
-    public override bool IsAnsweredSoon => IsTry;
+    public override bool IsCompletedSoon => IsTry;
 
     public override TimeSpan NextDue
     {

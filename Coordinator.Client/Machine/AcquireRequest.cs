@@ -54,12 +54,12 @@ internal sealed record AcquireRequest
     /// Whether to reject the request if waiting would deadlock, for example because this client already holds the lock.
     /// If <see langword="null"/>, the client's options apply.
     /// </summary>
-    public bool? RefusesDeadlock { get; init; }
+    public bool? RejectsDeadlock { get; init; }
 
     /// <summary>
     /// Whether several tasks share the session, so that one task might release a lock while another waits for it.
     /// </summary>
-    public bool IsConcurrent => RefusesDeadlock != true;
+    public bool IsConcurrent => RejectsDeadlock != true;
 
     /// <summary>The value that the leader of an election publishes.</summary>
     public string Value { get; init; } = "";
@@ -79,7 +79,7 @@ internal sealed record AcquireRequest
     /// Whether granting the request has lasting effects (a minimum hold time or a started job run) even if no caller
     /// receives the lock. The client must then notify the cluster if the lock was never used.
     /// </summary>
-    public bool LeavesTraces => AtLeast > TimeSpan.Zero || Run is not null;
+    public bool HasEffectIfUnused => AtLeast > TimeSpan.Zero || Run is not null;
 
     public ResourceKey KeyOf(int part) => new(Kind, Names[part]);
 

@@ -17,7 +17,7 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
     public bool Add(Operation operation, object caller)
     {
         operation.Caller = caller;
-        return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.IsAlwaysLetIn;
+        return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.BypassesRequestLimit;
     }
 
     /// <summary>Completes the operation's caller if it is still waiting.</summary>
@@ -31,6 +31,7 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
         effects.Add(new ClientEffect.Completed(caller, completion));
     }
 
-    public void RefuseForRoom(Operation operation) => Complete(operation, new Completion.Refused(
-        ErrorCode.TooManyOpenRequests, $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
+    public void RejectOverLimit(Operation operation) => Complete(operation, new Completion.Rejected(
+        ErrorCode.TooManyOpenRequests,
+        $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
 }

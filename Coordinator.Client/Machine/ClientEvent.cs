@@ -14,7 +14,7 @@ internal abstract record ClientEvent
     /// <summary>
     /// The endpoint now belongs to a different cluster, either a restored cluster or an unrelated one.
     /// </summary>
-    public sealed record AnotherCluster(string Endpoint, string ClusterId, string Former) : ClientEvent;
+    public sealed record ClusterChangeCheck(string Endpoint, string ClusterId, string Former) : ClientEvent;
 
     /// <summary>A connection failed or could not be opened. The client reconnects when it needs a connection.</summary>
     /// <param name="IsRepeated">Whether all endpoints have been tried since the last successful response.</param>
@@ -28,7 +28,7 @@ internal abstract record ClientEvent
 
     public sealed record SessionOpened(long SessionId, TimeSpan Ttl) : ClientEvent;
 
-    public sealed record SessionRefused(ErrorCode Code, string Reason) : ClientEvent;
+    public sealed record SessionRejected(ErrorCode Code, string Reason) : ClientEvent;
 
     /// <summary>A session has ended.</summary>
     /// <param name="IsStopping">

@@ -29,16 +29,16 @@ internal sealed partial class ClientMachine
                 OnWelcome(frame.Welcome);
                 break;
             case ServerFrame.BodyOneofCase.Command:
-                OnCommandAnswer(frame.CorrelationId, frame.Command);
+                OnCommandResponse(frame.CorrelationId, frame.Command);
                 break;
             case ServerFrame.BodyOneofCase.Query:
-                OnQueryAnswer(frame.CorrelationId, frame.Query);
+                OnQueryResponse(frame.CorrelationId, frame.Query);
                 break;
             case ServerFrame.BodyOneofCase.Cluster:
-                OnClusterAnswer(frame.CorrelationId, frame.Cluster);
+                OnClusterResponse(frame.CorrelationId, frame.Cluster);
                 break;
             case ServerFrame.BodyOneofCase.KeepAlive:
-                OnKeepAliveAnswer(frame.CorrelationId, frame.KeepAlive);
+                OnKeepAliveResponse(frame.CorrelationId, frame.KeepAlive);
                 break;
             case ServerFrame.BodyOneofCase.SessionEnded:
                 OnSessionEnded(frame.SessionEnded);
@@ -55,52 +55,52 @@ internal sealed partial class ClientMachine
         }
     }
 
-    private void OnCommandAnswer(long correlationId, CommandAnswer answer)
+    private void OnCommandResponse(long correlationId, CommandAnswer response)
     {
-        CommandResult result = answer.Result ?? new CommandResult { Error = ErrorCode.Internal };
+        CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
             && opening.CorrelationId == correlationId)
         {
-            OnCreateAnswer(opening, answer, result);
+            OnCreateResponse(opening, response, result);
             return;
         }
         Operation? operation = _open.FindSent(correlationId);
         if (operation is LeaseOperation lease)
         {
-            OnLeaseAnswer(lease, answer, result);
+            OnLeaseResponse(lease, response, result);
             return;
         }
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
         _open.OffWire(command);
         if (!ErrorRules.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
-            command.Session!.Window.OnAnswered(command.Slot!);
+            command.Session!.Window.OnCompleted(command.Slot!);
         if (ErrorRules.IsTransient(result.Error))
         {
-            OnTransientRefusal(command, result.Error, answer.Message, answer.LeaderHint);
+            OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
             if (result.Error == ErrorCode.TooManyOpenRequests)
                 OnFullTable(command);
             return;
         }
-        _link.OnGoodAnswer();
-        OnServed(answer.LeaderHint);
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
         _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
+        _cluster.Saw(response.Position);
         if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
             _open.RetryLater(command);
         else if (result.Error == ErrorCode.SessionNotFound)
             OnSessionGone(command);
         else
-            OnFinalAnswer(command, answer, result);
+            OnFinalResponse(command, response, result);
     }
 
-    private void OnFinalAnswer(CommandOperation command, CommandAnswer answer, CommandResult result)
+    private void OnFinalResponse(CommandOperation command, CommandAnswer response, CommandResult result)
     {
         Session session = command.Session!;
         switch (command)
         {
             case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
-                _holdings.OnAnswer(command, answer, result);
+                _holdings.OnResponse(command, response, result);
                 break;
             // Any other error code means that the server rejected the revocation before it reached the log, so send it
             // again.
@@ -111,7 +111,8 @@ internal sealed partial class ClientMachine
                 _open.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
-                _callers.Complete(command, new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
+                _callers.Complete(command,
+                    new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
             // A server asks the application instances to validate a settings change before it passes the change to the
@@ -125,15 +126,15 @@ internal sealed partial class ClientMachine
             // A server can reject a resent write without consulting the log, while an earlier attempt is still in
             // transit and could be applied.
             case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
-                _callers.Complete(command, new Completion.Answered(answer, session.Id));
+                _callers.Complete(command, new Completion.Responded(response, session.Id));
                 _open.CloseInDoubt(command);
                 break;
             default:
-                _callers.Complete(command, new Completion.Answered(answer, session.Id));
+                _callers.Complete(command, new Completion.Responded(response, session.Id));
                 _open.Close(command);
                 break;
         }
-        EndOnceAllIsSaid(session);
+        EndWhenDrained(session);
     }
 
     /// <summary>
@@ -152,99 +153,99 @@ internal sealed partial class ClientMachine
             EndWithSession(command);
     }
 
-    private void OnLeaseAnswer(LeaseOperation operation, CommandAnswer answer, CommandResult result)
+    private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         _open.OffWire(operation);
         if (ErrorRules.IsTransient(result.Error))
         {
             _open.RetryLater(operation);
-            OnRefusal(result.Error, answer.Message, answer.LeaderHint);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnGoodAnswer();
-        OnServed(answer.LeaderHint);
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
         _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
-        _leases.OnAnswer(operation, answer, result);
+        _cluster.Saw(response.Position);
+        _leases.OnResponse(operation, response, result);
     }
 
-    private void OnKeepAliveAnswer(long correlationId, KeepAliveAnswer answer)
+    private void OnKeepAliveResponse(long correlationId, KeepAliveAnswer response)
     {
         if (_keepAlives.TakeAsked(correlationId) is not var (session, sent))
             return;
-        if (answer.Error == ErrorCode.SessionNotFound)
+        if (response.Error == ErrorCode.SessionNotFound)
         {
             _quorum.OnHeard();
             Lose(session, "The cluster ended the session.");
         }
-        else if (answer.Error != ErrorCode.Ok)
+        else if (response.Error != ErrorCode.Ok)
         {
-            _quorum.OnRefused(answer.Error);
-            OnRefusal(answer.Error, "", "");
+            _quorum.OnRejected(response.Error);
+            OnRejection(response.Error, "", "");
         }
         else
         {
-            _link.OnGoodAnswer();
+            _link.OnSuccess();
             _quorum.OnHeard();
-            _keepAlives.Extend(session, sent, answer.TtlUs);
+            _keepAlives.Extend(session, sent, response.TtlUs);
         }
     }
 
-    private void OnQueryAnswer(long correlationId, QueryAnswer answer)
+    private void OnQueryResponse(long correlationId, QueryAnswer response)
     {
         if (_open.FindSent(correlationId) is not QueryOperation query)
             return;
         _open.OffWire(query);
-        if (ErrorRules.IsTransient(answer.Error))
+        if (ErrorRules.IsTransient(response.Error))
         {
-            if (_quorum.IsQuestion(query))
-                _quorum.OnRefused(answer.Error);
-            OnTransientRefusal(query, answer.Error, answer.Message, answer.LeaderHint);
+            if (_quorum.IsQuorumCheck(query))
+                _quorum.OnRejected(response.Error);
+            OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
             return;
         }
         // A successful quorum check does not mean that the server would now accept the other requests that it rejected,
         // so it does not count as a normal successful response.
-        if (_quorum.IsQuestion(query))
+        if (_quorum.IsQuorumCheck(query))
         {
-            _quorum.OnQuestionAnswered(_open.All.Any(operation => operation is StreamOperation));
+            _quorum.OnQuorumCheckCompleted(_open.All.Any(operation => operation is StreamOperation));
         }
         else
         {
-            _link.OnGoodAnswer();
-            OnServed(answer.LeaderHint);
+            _link.OnSuccess();
+            OnServed(response.LeaderHint);
         }
         if (query.Query.Serializable)
-            _quorum.OnOwnStateShown();
+            _quorum.OnLocalRead();
         else
             _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
+        _cluster.Saw(response.Position);
         if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _holdings.IsInDoubt(unmeasured.Session))
         {
             _open.RetryLater(query);
             return;
         }
-        _callers.Complete(query, IsRolledBack(query.Query, answer)
-            ? new Completion.Refused(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
-            : new Completion.Read(answer, _cluster.Id));
+        _callers.Complete(query, IsRolledBack(query.Query, response)
+            ? new Completion.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
+            : new Completion.Read(response, _cluster.Id));
         _open.Close(query);
-        _holdings.OnAnswer(query, answer);
+        _holdings.OnResponse(query, response);
     }
 
-    private static bool IsRolledBack(Query asked, QueryAnswer answer) =>
-        answer.Error == ErrorCode.RolledBack || (answer.Position?.Index ?? 0) < asked.SeenIndex;
+    private static bool IsRolledBack(Query asked, QueryAnswer response) =>
+        response.Error == ErrorCode.RolledBack || (response.Position?.Index ?? 0) < asked.SeenIndex;
 
-    private void OnClusterAnswer(long correlationId, ClusterAnswer answer)
+    private void OnClusterResponse(long correlationId, ClusterAnswer response)
     {
         if (_open.FindSent(correlationId) is not ClusterOperation cluster)
             return;
         _open.OffWire(cluster);
-        if (ErrorRules.IsTransient(answer.Error))
+        if (ErrorRules.IsTransient(response.Error))
         {
-            OnTransientRefusal(cluster, answer.Error, answer.Message, "");
+            OnTransientRejection(cluster, response.Error, response.Message, "");
             return;
         }
-        _link.OnGoodAnswer();
-        _callers.Complete(cluster, new Completion.Administered(answer));
+        _link.OnSuccess();
+        _callers.Complete(cluster, new Completion.Administered(response));
         _open.Close(cluster);
     }
 }

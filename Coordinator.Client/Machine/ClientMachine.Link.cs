@@ -76,7 +76,7 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void OnServed(string leaderHint)
     {
-        if (_move.OnAnswer(leaderHint) && !IsStopping && !HasToStay)
+        if (_move.OnResponse(leaderHint) && !IsStopping && !MustKeepConnection)
             _move.Open();
     }
 
@@ -85,7 +85,7 @@ internal sealed partial class ClientMachine
     /// watch would have to be replayed, a long-waiting acquire request could lose its queue position, and a request
     /// that is not idempotent would get a different response.
     /// </summary>
-    private bool HasToStay => _open.All.Any(operation =>
+    private bool MustKeepConnection => _open.All.Any(operation =>
         operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
         || (operation is AcquireOperation { FirstSent: { } sent } && _clock.Monotonic - sent.Monotonic > TimeSpan.FromSeconds(1)));
 
@@ -96,7 +96,7 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void ContinueMove()
     {
-        if (_move.IsConnected && HasToStay)
+        if (_move.IsConnected && MustKeepConnection)
         {
             _move.Decline();
         }
@@ -121,13 +121,13 @@ internal sealed partial class ClientMachine
 
     private TimeSpan NextLinkDue() => _link.IsIdle && IsLinkNeeded
         ? _link.NextTry
-        : Earlier(Earlier(_link.SilenceEnd, _move.NextDue), Earlier(_quorum.SilenceEnd, QuestionDue()));
+        : Earlier(Earlier(_link.SilenceEnd, _move.NextDue), Earlier(_quorum.SilenceEnd, QuorumCheckDue()));
 
-    private TimeSpan QuestionDue() => IsStopping ? TimeSpan.MaxValue : _quorum.QuestionDue;
+    private TimeSpan QuorumCheckDue() => IsStopping ? TimeSpan.MaxValue : _quorum.QuorumCheckDue;
 
     private void AskForQuorum()
     {
-        if (_clock.Monotonic >= QuestionDue())
+        if (_clock.Monotonic >= QuorumCheckDue())
             _open.Add(_quorum.Ask(_open.NewId()));
     }
 

@@ -37,7 +37,8 @@ internal sealed partial class ClientMachine
     /// </summary>
     public void Forget(object subject, ClientInstant now)
     {
-        const string Reason = "The handle was garbage-collected without being disposed, so the client released it. Keep a reference to the handle and dispose it.";
+        const string Reason =
+            "The handle was garbage-collected without being disposed, so the client released it. Keep a reference to the handle and dispose it.";
         Advance(now);
         if (subject is Holding { Node: not null } holding)
             _holdings.Lose(holding, Reason, isOverInLog: false);
@@ -83,7 +84,7 @@ internal sealed partial class ClientMachine
         foreach (long acquire in unreceived)
             _open.Revoke(session, acquire);
         session.IsToBeEnded = !isToExpire;
-        EndOnceAllIsSaid(session);
+        EndWhenDrained(session);
     }
 
     /// <summary>
@@ -99,19 +100,19 @@ internal sealed partial class ClientMachine
                 continue;
             if (command is ReleaseOperation { Holding: var holding } && IsUnreceived(holding))
                 acquires.Add(holding.RequestId);
-            else if ((command as AcquireOperation ?? (command as CancelOperation)?.Acquire) is { Request.LeavesTraces: true, Slot: { } slot })
+            else if ((command as AcquireOperation ?? (command as CancelOperation)?.Acquire) is { Request.HasEffectIfUnused: true, Slot: { } slot })
                 acquires.Add(slot.RequestId);
         }
         return [.. acquires.Distinct().Order()];
     }
 
-    private static bool IsUnreceived(Holding holding) => holding is { IsHandedOut: false, Request.LeavesTraces: true };
+    private static bool IsUnreceived(Holding holding) => holding is { IsHandedOut: false, Request.HasEffectIfUnused: true };
 
     /// <summary>
     /// Closes a session in the cluster if the client considers it lost and all of its operations have completed.
     /// Closing the session earlier would discard the results of those operations.
     /// </summary>
-    private void EndOnceAllIsSaid(Session session)
+    private void EndWhenDrained(Session session)
     {
         if (!session.IsToBeEnded || session.OpenOperations > 0)
             return;
@@ -175,7 +176,7 @@ internal sealed partial class ClientMachine
                 _holdings.EndRelease(release);
                 break;
             case HoldingOperation:
-                _callers.Complete(operation, new Completion.Refused(ErrorCode.SessionNotFound, Session.LossText));
+                _callers.Complete(operation, new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
                 _open.Close(operation);
                 break;
             case AcquireOperation acquire:

@@ -7,9 +7,9 @@ internal sealed partial class ClientMachine
 {
     // The number of waiting acquire requests at which a connection might be full. Older servers accept only 1,024 open
     // requests per connection, including waiting ones.
-    private const int CrowdingWaitsMin = 900;
+    private const int MinCrowdingWaits = 900;
 
-    private void OnTransientRefusal(Operation operation, ErrorCode code, string message, string leaderHint)
+    private void OnTransientRejection(Operation operation, ErrorCode code, string message, string leaderHint)
     {
         // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
         // request finds no record of it in the cluster.
@@ -18,16 +18,16 @@ internal sealed partial class ClientMachine
         else
             _open.RetryLater(operation);
         if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
-            LetWaitGiveWay();
-        OnRefusal(code, message, leaderHint);
+            AbandonNewestWait();
+        OnRejection(code, message, leaderHint);
     }
 
     /// <summary>Handles a rejection that is caused by the state of the server, not by the request.</summary>
-    private void OnRefusal(ErrorCode code, string message, string leaderHint)
+    private void OnRejection(ErrorCode code, string message, string leaderHint)
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
             _quorum.AskBy(_clock.Monotonic);
-        if (_link.OnRefusal(code, message, leaderHint) is { } reason)
+        if (_link.OnRejection(code, message, leaderHint) is { } reason)
             DropLink(reason);
     }
 
@@ -37,17 +37,17 @@ internal sealed partial class ClientMachine
     /// abandons the newest waiting request on this connection. That request keeps its position in the lock's queue and
     /// is resent shortly afterward.
     /// </summary>
-    private void LetWaitGiveWay()
+    private void AbandonNewestWait()
     {
         AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
-        if (waits.Length < CrowdingWaitsMin)
+        if (waits.Length < MinCrowdingWaits)
             return;
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
         _open.Abandon(last);
         _open.OffWire(last);
         // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
         // record of it in the cluster.
-        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.BackoffMax;
+        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.MaxBackoff;
         _open.Arm(last);
     }
 
@@ -73,13 +73,13 @@ internal sealed partial class ClientMachine
         // oldest request is therefore reissued under a new ID, or dropped if it is an acquire request that is being
         // canceled.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
-            _holdings.OnCancelAnswer(cancel, new CommandResult { Outcome = Outcome.Cancelled });
+            _holdings.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
             return;
         else if (command is not AcquireOperation acquire)
             _open.Reissue(command);
         else if (acquire is { Caller: not null, Cancel: null })
-            _holdings.AskAnew(acquire);
+            _holdings.Reacquire(acquire);
     }
 
     /// <summary>Handles a server's report that a frame or the connection is invalid.</summary>
@@ -99,7 +99,7 @@ internal sealed partial class ClientMachine
         else
         {
             if (failure.Code == ErrorCode.RequestTooLarge)
-                RefuseTooLarge(failure);
+                RejectTooLarge(failure);
             DropLink($"The server rejected a frame: {failure.Code}. {failure.Message}");
         }
     }
@@ -110,7 +110,7 @@ internal sealed partial class ClientMachine
             || operation is not (QueryOperation or WriteOperation or AcquireOperation or LeaseOperation
                 or StreamOperation or ClusterOperation))
         {
-            OnTransientRefusal(operation, failure.Code, failure.Message, "");
+            OnTransientRejection(operation, failure.Code, failure.Message, "");
             return;
         }
         if (operation is SessionStream { Session: { } session })
@@ -118,9 +118,9 @@ internal sealed partial class ClientMachine
             _holdings.ObserveLater(session, failure.Code, failure.Message);
             return;
         }
-        _callers.Complete(operation, new Completion.Refused(failure.Code, failure.Message));
+        _callers.Complete(operation, new Completion.Rejected(failure.Code, failure.Message));
         if (operation is QueryOperation query)
-            _holdings.OnRefused(query);
+            _holdings.OnRejected(query);
         if (operation is WriteOperation { Sends: > 1 })
             _open.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)
@@ -138,7 +138,7 @@ internal sealed partial class ClientMachine
     /// the limit, and closes the connection without identifying the oversized frame. Resending that frame would close
     /// every new connection too, until the session expires.
     /// </summary>
-    private void RefuseTooLarge(Failure failure)
+    private void RejectTooLarge(Failure failure)
     {
         foreach (Operation operation in _open.InOrder())
         {
@@ -146,7 +146,7 @@ internal sealed partial class ClientMachine
                 continue;
             _callers.Complete(operation, operation.Sends > 1
                 ? new Completion.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
-                : new Completion.Refused(failure.Code, failure.Message));
+                : new Completion.Rejected(failure.Code, failure.Message));
             if (operation.Sends > 1)
                 _open.CloseInDoubt(operation);
             else

@@ -17,7 +17,7 @@ internal sealed partial class ClientMachine
         if (IsStopping)
             _callers.Complete(operation, new Completion.Stopped());
         else if (!hasRoom)
-            _callers.RefuseForRoom(operation);
+            _callers.RejectOverLimit(operation);
         else
             Begin(operation);
         Work();
@@ -41,12 +41,12 @@ internal sealed partial class ClientMachine
     /// Fails an operation that has not been sent yet, because the cluster would reject it. Streams and releases are not
     /// failed and continue to retry.
     /// </summary>
-    public void Refuse(Operation operation, ErrorCode code, string message, ClientInstant now)
+    public void Reject(Operation operation, ErrorCode code, string message, ClientInstant now)
     {
         Advance(now);
         if (operation is { Caller: not null, Sends: 0 } and not (StreamOperation or ReleaseOperation or ReleaseLeaseOperation))
         {
-            _callers.Complete(operation, new Completion.Refused(code, message));
+            _callers.Complete(operation, new Completion.Rejected(code, message));
             Withdraw(operation);
         }
         Work();
@@ -115,7 +115,7 @@ internal sealed partial class ClientMachine
         if (operation.Caller is not null && operation is AcquireOperation acquire && _holdings.OnAcquireDue(acquire))
             return;
         if (operation.Caller is not null && _clock.Monotonic >= operation.GiveUpAt)
-            GiveUp(operation, $"{WhyGivenUp(operation)} {_link.Trouble}".TrimEnd());
+            GiveUp(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
         if (_open.Contains(operation) && _open.LookAt(operation))
         {
             // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
@@ -125,24 +125,24 @@ internal sealed partial class ClientMachine
         }
     }
 
-    private string WhyGivenUp(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
+    private string DescribeTimeout(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
         ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
         : $"The cluster did not respond within {_options.RequestTimeout}.";
 
-    private void GiveUp(Operation operation, string trouble)
+    private void GiveUp(Operation operation, string problem)
     {
         _callers.Complete(operation, operation switch
         {
             WriteOperation { Sends: > 0 } => new Completion.OutcomeUnknown(
-                $"{trouble} The write was sent and may or may not have been applied."),
+                $"{problem} The write was sent and may or may not have been applied."),
             ClusterOperation { Sends: > 0, IsChange: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The change was sent and may or may not have been applied. It is safe to retry."),
+                $"{problem} The change was sent and may or may not have been applied. It is safe to retry."),
             HoldingOperation { IsDowngrade: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The lock is now treated as shared, and the client completes the downgrade in the background."),
+                $"{problem} The lock is now treated as shared, and the client completes the downgrade in the background."),
             HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
-                new Completion.OutcomeUnknown($"{trouble} The request was sent and may or may not have been applied."),
+                new Completion.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
-            _ => new Completion.TimedOut(trouble, _link.Refusal),
+            _ => new Completion.TimedOut(problem, _link.Rejection),
         });
         Withdraw(operation);
     }

@@ -29,21 +29,21 @@ internal sealed partial class ClientMachine
         _link.Send(frame);
     }
 
-    private void OnCreateAnswer(Session session, CommandAnswer answer, CommandResult result)
+    private void OnCreateResponse(Session session, CommandAnswer response, CommandResult result)
     {
         session.IsCreateOnWire = false;
         _link.Unexpect();
         if (ErrorRules.IsTransient(result.Error))
         {
             session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
-            OnRefusal(result.Error, answer.Message, answer.LeaderHint);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnGoodAnswer();
+        _link.OnSuccess();
         _quorum.OnHeard();
         if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
         {
-            FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, answer.Message, result.Quota);
+            FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, response.Message, result.Quota);
             return;
         }
         session.Id = result.SessionId;
@@ -61,32 +61,32 @@ internal sealed partial class ClientMachine
     private void FailOpening(Session session, ErrorCode code, string message, ExceededQuota? quota = null)
     {
         _sessions.End(session);
-        _effects.Log(new ClientEvent.SessionRefused(code, message));
-        Completion.Refused refused = new(code, $"The client could not open a session: {message}", quota);
+        _effects.Log(new ClientEvent.SessionRejected(code, message));
+        Completion.Rejected rejected = new(code, $"The client could not open a session: {message}", quota);
         if (!_sessions.ReturnToFormer())
         {
-            RefuseUnsent(refused);
+            RejectUnsent(rejected);
             return;
         }
         foreach (AcquireOperation acquire in _open.Unsent.OfType<AcquireOperation>().ToArray())
-            RefuseUnsent(acquire, refused);
+            RejectUnsent(acquire, rejected);
     }
 
-    private void RefuseWithoutSession()
+    private void RejectWithoutSession()
     {
         if (_sessions.IsOnlyOneLost)
-            RefuseUnsent(new Completion.Refused(ErrorCode.SessionNotFound, Session.LossText));
+            RejectUnsent(new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
     }
 
-    private void RefuseUnsent(Completion.Refused refused)
+    private void RejectUnsent(Completion.Rejected rejected)
     {
         while (_open.FirstUnsent is { } first)
-            RefuseUnsent(first, refused);
+            RejectUnsent(first, rejected);
     }
 
-    private void RefuseUnsent(CommandOperation operation, Completion.Refused refused)
+    private void RejectUnsent(CommandOperation operation, Completion.Rejected rejected)
     {
-        _callers.Complete(operation, refused);
+        _callers.Complete(operation, rejected);
         _open.Close(operation);
         if (operation is AcquireOperation acquire)
             _holdings.LeaveQueues(acquire);

@@ -23,7 +23,7 @@ internal sealed partial class ClientMachine
         Advance(now);
         if (IsStopping)
             return;
-        _stopBy = _clock.Monotonic + _options.ShutdownMax;
+        _stopBy = _clock.Monotonic + _options.MaxShutdown;
         _move.Cancel();
         StopAll();
         Work();

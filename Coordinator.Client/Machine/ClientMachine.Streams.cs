@@ -11,7 +11,7 @@ internal sealed partial class ClientMachine
     /// The maximum number of attempts to resume a stream that is rejected by a quota. Together, the attempts take
     /// longer than a server needs to detect the lost connection that still counts against the quota.
     /// </summary>
-    private const int ResumesMax = 20;
+    private const int MaxResumes = 20;
 
     /// <summary>
     /// Reports that the consumer of a stream has finished processing items that were delivered to it.
@@ -32,14 +32,14 @@ internal sealed partial class ClientMachine
             OnStreamEnded(stream, page);
             return;
         }
-        _link.OnGoodAnswer();
+        _link.OnSuccess();
         stream.Failures = 0;
         stream.HasBegun = true;
         _cluster.Saw(page.Position);
         foreach (StreamItem item in stream.Take(page))
         {
-            if (stream is SessionStream { Session: { } session } && item is StreamItem.Session told)
-                _holdings.OnNotices(session, page.Position, told.Notices);
+            if (stream is SessionStream { Session: { } session } && item is StreamItem.Session reported)
+                _holdings.OnNotices(session, page.Position, reported.Notices);
             else
                 _streams.Deliver(stream, item);
         }
@@ -51,13 +51,13 @@ internal sealed partial class ClientMachine
         _open.OffWire(stream);
         // Retry if a resumed watch exceeds the quota. The same watch might still be counted on its old connection,
         // until the server detects within 15 s that the connection is lost.
-        bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < ResumesMax;
+        bool isCountedTwice = page.Error == ErrorCode.QuotaExceeded && stream.HasBegun && stream.Failures < MaxResumes;
         if (ErrorRules.IsTransient(page.Error) || isCountedTwice)
         {
-            OnTransientRefusal(stream, page.Error, page.Message, "");
+            OnTransientRejection(stream, page.Error, page.Message, "");
             return;
         }
-        _link.OnGoodAnswer();
+        _link.OnSuccess();
         // Subscribe to the session's notifications again later, unless the session has ended. The keep-alives detect
         // and handle an ended session.
         if (stream is SessionStream { Session: { } session } && page.Error != ErrorCode.SessionNotFound)

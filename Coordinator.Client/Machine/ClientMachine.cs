@@ -35,7 +35,7 @@ internal sealed partial class ClientMachine
     public ClientMachine(MachineOptions options, ClientInstant now)
     {
         _options = options;
-        _backoff = new Backoff(options.Seed, options.BackoffMax);
+        _backoff = new Backoff(options.Seed, options.MaxBackoff);
         _clock = new MachineClock(options, now);
         _sessions = new SessionList(options);
         _link = new Link(options, _clock, _effects, _backoff, _sessions);
@@ -87,10 +87,10 @@ internal sealed partial class ClientMachine
     {
         _clock.Advance(now);
         LoseOverdueSessions();
-        if (_clock.BeginWallLook())
+        if (_clock.BeginWallCheck())
         {
-            _holdings.SetTimersAnew();
-            _leases.SetTimersAnew();
+            _holdings.ResetTimers();
+            _leases.ResetTimers();
         }
         _holdings.LoseOverdue();
         _leases.LoseOverdue();
@@ -111,7 +111,7 @@ internal sealed partial class ClientMachine
             Stop();
             return;
         }
-        RefuseWithoutSession();
+        RejectWithoutSession();
         if (_link.IsIdle && IsLinkNeeded)
             _link.Connect();
         ContinueMove();

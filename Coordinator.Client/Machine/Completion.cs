@@ -33,7 +33,7 @@ internal abstract record Completion
 
     /// <summary>The cluster's response to a write, which can be a rejection.</summary>
     /// <param name="SessionId">The session in which the write was made.</param>
-    public sealed record Answered(CommandAnswer Answer, long SessionId = 0) : Completion;
+    public sealed record Responded(CommandAnswer Response, long SessionId = 0) : Completion;
 
     /// <summary>The cluster ended the stream with an error.</summary>
     /// <param name="CompactedRevision">
@@ -43,26 +43,26 @@ internal abstract record Completion
     public sealed record StreamEnded(ErrorCode Code, string Message, long CompactedRevision, ExceededQuota? Quota = null) : Completion;
 
     /// <summary>The group's response to an administrative request, which can be a rejection.</summary>
-    public sealed record Administered(ClusterAnswer Answer) : Completion;
+    public sealed record Administered(ClusterAnswer Response) : Completion;
 
     /// <summary>The response to a query.</summary>
     /// <param name="ClusterId">
     /// The ID of the responding cluster, or an empty string if the server did not report it.
     /// </param>
-    public sealed record Read(QueryAnswer Answer, string ClusterId = "") : Completion;
+    public sealed record Read(QueryAnswer Response, string ClusterId = "") : Completion;
 
     /// <summary>The request was rejected and had no effect.</summary>
     /// <param name="Quota">The quota that would have been exceeded, if any.</param>
-    public sealed record Refused(ErrorCode Code, string Message, ExceededQuota? Quota = null) : Completion;
+    public sealed record Rejected(ErrorCode Code, string Message, ExceededQuota? Quota = null) : Completion;
 
     /// <summary>A write may or may not have been applied.</summary>
     public sealed record OutcomeUnknown(string Message) : Completion;
 
     /// <summary>No response arrived in time. The request had no effect, or its effect is being undone.</summary>
-    /// <param name="Refusal">
+    /// <param name="Rejection">
     /// The error that a server reported in the meantime, or <see langword="null"/> if no server responded.
     /// </param>
-    public sealed record TimedOut(string Message, ErrorCode? Refusal) : Completion;
+    public sealed record TimedOut(string Message, ErrorCode? Rejection) : Completion;
 
     /// <summary>
     /// The caller canceled the request. It is completed immediately, and any cleanup continues in the background.

@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed class CycleSearch(AcquireOperation acquire)
 {
-    private const int ReadsMax = 64;
+    private const int MaxReads = 64;
 
     private readonly long _self = acquire.Session!.Id;
 
@@ -31,29 +31,29 @@ internal sealed class CycleSearch(AcquireOperation acquire)
 
     /// <summary>Processes the response to the previous query.</summary>
     /// <returns>The next query, or <see langword="null"/> if the search is complete.</returns>
-    public Query? Take(QueryAnswer answer)
+    public Query? Take(QueryAnswer response)
     {
         if (_reads++ == 0)
-            BeginWith(answer);
-        foreach (SessionInfo session in answer.Sessions)
+            BeginWith(response);
+        foreach (SessionInfo session in response.Sessions)
         {
             foreach (SessionHolding held in session.Holdings)
                 Read(held.Kind, held.Name, _reading);
         }
         if (_reads > 1)
         {
-            foreach (LockInfo resource in answer.Locks)
+            foreach (LockInfo resource in response.Locks)
                 Follow(resource);
         }
-        if (Found is not null || _reads >= ReadsMax || _ahead.Count == 0 || !_toRead.TryDequeue(out (Query Query, Step? Step) next))
+        if (Found is not null || _reads >= MaxReads || _ahead.Count == 0 || !_toRead.TryDequeue(out (Query Query, Step? Step) next))
             return null;
         _reading = next.Step;
         return next.Query;
     }
 
-    private void BeginWith(QueryAnswer answer)
+    private void BeginWith(QueryAnswer response)
     {
-        foreach (LockInfo resource in answer.Locks)
+        foreach (LockInfo resource in response.Locks)
         {
             foreach (long session in resource.Holders.Select(holder => holder.SessionId)
                 .Concat(resource.Waiters.Select(waiter => waiter.SessionId)))

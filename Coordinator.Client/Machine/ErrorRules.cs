@@ -20,13 +20,13 @@ internal static class ErrorRules
     /// Returns whether retries will continue to fail until the request, a permission or the session changes. Other
     /// errors resolve over time, or when capacity is freed or a token is renewed.
     /// </summary>
-    public static bool IsForGood(ErrorCode code) =>
+    public static bool NeverExpires(ErrorCode code) =>
         code is (> ErrorCode.Ok and < ErrorCode.Unauthenticated) or ErrorCode.PermissionDenied or ErrorCode.SessionNotFound or ErrorCode.SpansGroups;
 
     /// <summary>
     /// Returns whether the error is specific to the connected server, so that another server might succeed.
     /// </summary>
-    public static bool IsOfTheSilo(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Stopping
+    public static bool IsSiloSpecific(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Stopping
         or ErrorCode.StorageUnavailable or ErrorCode.Quarantined or ErrorCode.ReplicaBehind;
 
     /// <summary>

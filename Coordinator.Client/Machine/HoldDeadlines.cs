@@ -72,7 +72,7 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     /// </summary>
     public void Replace(Holding holding, ClientInstant sent)
     {
-        holding.GiveBackAt = TimeSpan.MaxValue;
+        holding.ReleaseAt = TimeSpan.MaxValue;
         if (holding.Request.MaxHold == TimeSpan.Zero)
         {
             holding.Lifetime = null;
@@ -85,14 +85,14 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
     /// Schedules the client to release the lock after <paramref name="maxHold"/>, even if the cluster would allow it to
     /// be held longer.
     /// </summary>
-    public void GiveBackAfter(Holding holding, TimeSpan maxHold)
+    public void ScheduleRelease(Holding holding, TimeSpan maxHold)
     {
-        holding.GiveBackAt = clock.Monotonic + maxHold;
+        holding.ReleaseAt = clock.Monotonic + maxHold;
         SetTimer(holding);
     }
 
     /// <summary>Recomputes all timers, because the wall clock might have diverged from the monotonic clock.</summary>
-    public void SetTimersAnew()
+    public void ResetTimers()
     {
         foreach (Holding holding in _timers.ToArray())
             SetTimer(holding);
@@ -100,7 +100,7 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
 
     public void SetTimer(Holding holding)
     {
-        TimeSpan due = holding.GiveBackAt;
+        TimeSpan due = holding.ReleaseAt;
         if (holding.Lifetime is { } lifetime)
         {
             due = Earlier(due, clock.Monotonic + lifetime.LossDueIn(clock.Now));

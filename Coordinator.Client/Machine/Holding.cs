@@ -85,7 +85,7 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     /// reentry when the original grant has a different limit or none. No other session can be granted the lock before
     /// then.
     /// </summary>
-    public TimeSpan GiveBackAt { get; set; } = TimeSpan.MaxValue;
+    public TimeSpan ReleaseAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>Whether the grant has been returned to a caller.</summary>
     public bool IsHandedOut { get; set; }
@@ -162,7 +162,7 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
         Token = Token,
         Permits = Request.Permits,
         AcquireRequestId = RequestId,
-        Unused = Request.LeavesTraces && !IsHandedOut,
+        Unused = Request.HasEffectIfUnused && !IsHandedOut,
         Result = Result,
     };
 

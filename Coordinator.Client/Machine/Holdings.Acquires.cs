@@ -20,9 +20,9 @@ internal sealed partial class Holdings
         }
         if (!acquire.IsTry)
             acquire.IsLongAt = clock.Monotonic + options.LongWait;
-        if (acquire.Upgrades is { } shared && RefusalOfUpgrade(shared) is { } refused)
+        if (acquire.Upgrades is { } shared && RejectionOfUpgrade(shared) is { } rejected)
         {
-            callers.Complete(acquire, new Completion.Refused(refused, HoldingText.Of(refused, HoldingKind.Lock, isShared: true)));
+            callers.Complete(acquire, new Completion.Rejected(rejected, HoldingText.Of(rejected, HoldingKind.Lock, isShared: true)));
             return;
         }
         acquire.Queues = acquire.Upgrades?.Queues ?? _queues.Of(acquire.Request);
@@ -40,7 +40,8 @@ internal sealed partial class Holdings
         }
         else if (IsOwnDeadlock(acquire))
         {
-            callers.Complete(acquire, new Completion.Refused(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire request would wait for itself."));
+            callers.Complete(acquire,
+                new Completion.Rejected(ErrorCode.DeadlockDetected, "This client already holds the lock, so the acquire request would wait for itself."));
             Serve(acquire.Queues);
         }
         else
@@ -50,7 +51,7 @@ internal sealed partial class Holdings
         }
     }
 
-    private static ErrorCode? RefusalOfUpgrade(Holding holding) =>
+    private static ErrorCode? RejectionOfUpgrade(Holding holding) =>
         holding.Node is null ? ErrorCode.LockNotHeld
         : !holding.IsShared ? ErrorCode.LockAlreadyHeld
         : holding.Queues[0].IsUpgradeWanted ? ErrorCode.UpgradeInProgress
@@ -177,7 +178,7 @@ internal sealed partial class Holdings
         TimeSpan end = acquire.WaitEnd > clock.Monotonic ? acquire.WaitEnd : clock.Monotonic;
         // A request that starts a job run also has no timeout. If the client gave up too early, the cluster might grant
         // a run that is never executed.
-        acquire.GiveUpAt = acquire is { IsBounded: true, Request.Run: null } ? end + options.LastAnswerMax : TimeSpan.MaxValue;
+        acquire.GiveUpAt = acquire is { IsBounded: true, Request.Run: null } ? end + options.MaxLastResponse : TimeSpan.MaxValue;
     }
 
     /// <summary>
@@ -187,7 +188,7 @@ internal sealed partial class Holdings
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
         TimeSpan usual = clock.Monotonic + options.RequestTimeout;
-        return acquire.IsBounded ? Earlier(usual, Later(acquire.WaitEnd, clock.Monotonic + options.LastAnswerMax)) : usual;
+        return acquire.IsBounded ? Earlier(usual, Later(acquire.WaitEnd, clock.Monotonic + options.MaxLastResponse)) : usual;
     }
 
     /// <summary>Handles the expired timers of an acquire request.</summary>
@@ -198,7 +199,7 @@ internal sealed partial class Holdings
         {
             acquire.IsLongAt = TimeSpan.MaxValue;
             open.Arm(acquire);
-            TellOfLongWait(acquire);
+            DiagnoseLongWait(acquire);
         }
         if (clock.Monotonic >= acquire.YieldAt)
             Yield(acquire);
@@ -215,7 +216,7 @@ internal sealed partial class Holdings
         return false;
     }
 
-    private void OnAcquireAnswer(AcquireOperation acquire, CommandAnswer answer, CommandResult result)
+    private void OnAcquireResponse(AcquireOperation acquire, CommandAnswer response, CommandResult result)
     {
         if (result is { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
@@ -233,7 +234,7 @@ internal sealed partial class Holdings
         // request.
         if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
         {
-            callers.Complete(acquire, new Completion.Refused(result.Error, answer.Message));
+            callers.Complete(acquire, new Completion.Rejected(result.Error, response.Message));
             Withdraw(acquire);
             return;
         }
@@ -258,11 +259,11 @@ internal sealed partial class Holdings
         // Send a new acquire request if wait time remains and the failure was incidental. That is the case if this
         // client did not cause the cancellation, or if the request arrived before this client's own release of the
         // lock.
-        bool isAskedAnew = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
+        bool shouldReacquire = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
             && (CanWait(acquire) || MetAnotherTry(acquire, result));
-        if (isAskedAnew || MakeRoomFor(acquire, result))
+        if (shouldReacquire || MakeRoomFor(acquire, result))
         {
-            AskAnew(acquire);
+            Reacquire(acquire);
             return;
         }
         if (result.Error == ErrorCode.TooManyHoldings && acquire is { Caller: not null, Cancel: null, Upgrades: null } && !options.IsSingleSession)
@@ -274,11 +275,11 @@ internal sealed partial class Holdings
             Lose(gone, "The cluster ended the grant.", isOverInLog: true);
         callers.Complete(acquire, isEnd || isRepeatable
             ? new Completion.NotAcquired()
-            : new Completion.Refused(result.Error, answer.Message, result.Quota));
+            : new Completion.Rejected(result.Error, response.Message, result.Quota));
         Resolve(acquire);
     }
 
-    public void AskAnew(AcquireOperation acquire)
+    public void Reacquire(AcquireOperation acquire)
     {
         open.Reissue(acquire);
         SetWaitLimits(acquire);
@@ -322,7 +323,7 @@ internal sealed partial class Holdings
         bool isOver = acquire.Caller is null || (!acquire.IsTry && clock.Monotonic >= acquire.WaitEnd);
         if (acquire.Upgrades is not null)
         {
-            callers.Complete(acquire, new Completion.Refused(ErrorCode.SessionNotFound, Session.LossText));
+            callers.Complete(acquire, new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
             Resolve(acquire);
             return;
         }

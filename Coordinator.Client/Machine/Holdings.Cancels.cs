@@ -44,7 +44,7 @@ internal sealed partial class Holdings
         open.Arm(acquire);
     }
 
-    public void OnCancelAnswer(CancelOperation cancel, CommandResult result)
+    public void OnCancelResponse(CancelOperation cancel, CommandResult result)
     {
         AcquireOperation acquire = cancel.Acquire;
         // If the cancellation undid an upgrade that was already granted, the read lock keeps the upgrade's fencing
@@ -83,7 +83,7 @@ internal sealed partial class Holdings
             open.Close(cancel);
             acquire.Cancel = null;
             if (!acquire.IsOnWire)
-                AskAnew(acquire);
+                Reacquire(acquire);
             return;
         }
         else

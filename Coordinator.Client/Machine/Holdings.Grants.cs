@@ -44,7 +44,7 @@ internal sealed partial class Holdings
         Holding holding = Hold(acquire, result);
         if (WouldOvertake(acquire, result))
         {
-            StandBack(acquire, holding);
+            YieldToWaiter(acquire, holding);
             return;
         }
         bool isWanted = acquire.Caller is not null;
@@ -76,7 +76,7 @@ internal sealed partial class Holdings
         result.Awaited && acquire is { Caller: not null, Request: { IsShared: true, MayHoldAlready: false }, Queues: [var queue] }
         && acquire.Arrival > queue.LastArrivalBeforeGrant;
 
-    private void StandBack(AcquireOperation acquire, Holding holding)
+    private void YieldToWaiter(AcquireOperation acquire, Holding holding)
     {
         if (acquire.Cancel is null && CanWait(acquire))
         {
@@ -128,7 +128,7 @@ internal sealed partial class Holdings
         {
             // The lock was released in the meantime. That release was sent after the upgrade, so it also ends the
             // upgraded lock.
-            callers.Complete(acquire, new Completion.Refused(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+            callers.Complete(acquire, new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
             Resolve(acquire);
             return;
         }
@@ -165,7 +165,7 @@ internal sealed partial class Holdings
             // Below feature level 10, a reentry into a lock shares the maximum hold time of the original grant.
             holding.EndsWithGrant = true;
             if (maxHold > TimeSpan.Zero)
-                _deadlines.GiveBackAfter(holding, maxHold);
+                _deadlines.ScheduleRelease(holding, maxHold);
             _deadlines.Set(holding, joined?.Lifetime);
             // If the client has since released the original grant, the deadline is unknown and might already have
             // passed.
@@ -221,14 +221,14 @@ internal sealed partial class Holdings
         open.Add(query);
     }
 
-    private void OnMeasured(MarkOperation mark, QueryAnswer answer)
+    private void OnMeasured(MarkOperation mark, QueryAnswer response)
     {
         Holding holding = mark.Holding;
         if (holding.Node is null)
             return;
         long[] remaining =
         [
-            .. answer.Locks.SelectMany(info => info.Holders)
+            .. response.Locks.SelectMany(info => info.Holders)
                 .Where(holder => holder.SessionId == holding.Session.Id && holder.Token == holding.Token)
                 .Select(holder => holder.RemainingUs < 0 ? long.MaxValue : holder.RemainingUs),
         ];

@@ -9,7 +9,7 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed partial class Holdings
 {
-    private void TellOfLongWait(AcquireOperation acquire)
+    private void DiagnoseLongWait(AcquireOperation acquire)
     {
         if (FindOwnObstacle(acquire) is { } held)
             effects.Log(new ClientEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
@@ -29,18 +29,18 @@ internal sealed partial class Holdings
     /// </summary>
     private bool IsOwnDeadlock(AcquireOperation acquire) =>
         !acquire.Request.IsConcurrent && FindOwnObstacle(acquire) is not null
-        && !_queues.IsAnybodyWaiting;
+        && !_queues.HasWaiters;
 
     private void Search(CycleSearch search) => Begin(search, search.Begin());
 
     private void Begin(CycleSearch search, Query query) =>
         open.Add(new QueryOperation(query) { Id = open.NewId(), Searches = search });
 
-    private void OnSearched(CycleSearch search, QueryAnswer answer)
+    private void OnSearched(CycleSearch search, QueryAnswer response)
     {
         if (search.Acquire is not { Caller: not null, Session.IsAlive: true })
             return;
-        if (search.Take(answer) is { } next)
+        if (search.Take(response) is { } next)
             Begin(search, next);
         else if (search.Found is { } cycle)
             effects.Log(new ClientEvent.CycleFound(search.Acquire.Request.Names[0], cycle));

@@ -28,7 +28,7 @@ internal sealed partial class Holdings
             effects.Log(new ClientEvent.SessionNotObserved(session.Id, code, message));
         session.IsUnobserved = true;
         open.RetryLater(session.Observer!);
-        GiveBackKept(session);
+        ReleaseCachedLocks(session);
     }
 
     public void StopObserving(Session session)
@@ -42,7 +42,7 @@ internal sealed partial class Holdings
     public void OnNotices(Session session, Position? position, SessionNotices notices)
     {
         session.IsUnobserved = false;
-        session.Told = (position?.Index ?? 0, notices.Holdings.ToLookup(one => new ResourceKey(one.Kind, one.Name)));
+        session.Reported = (position?.Index ?? 0, notices.Holdings.ToLookup(one => new ResourceKey(one.Kind, one.Name)));
         foreach (Holding holding in session.Holdings.ToArray())
             Compare(holding);
     }
@@ -55,9 +55,9 @@ internal sealed partial class Holdings
     private void Compare(Holding holding)
     {
         // Skip a lock that the client has already dropped, or that was granted after the server created the list.
-        if (holding.Node is null || holding.Session.Told is not { } told || holding.Token > told.Index)
+        if (holding.Node is null || holding.Session.Reported is not { } reported || holding.Token > reported.Index)
             return;
-        SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(told.Holdings, holding, part))];
+        SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(reported.Holdings, holding, part))];
         if (found.Contains(null))
             Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
         // If the lock has not been returned to its caller yet, the release request is reported when it is returned.

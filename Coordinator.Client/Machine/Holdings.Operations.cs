@@ -18,7 +18,7 @@ internal sealed partial class Holdings
     {
         if (operation.Holding.Node is null)
         {
-            callers.Complete(operation, new Completion.Refused(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, operation.Holding.Request.Kind)));
+            callers.Complete(operation, new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, operation.Holding.Request.Kind)));
             return;
         }
         if (operation.IsDowngrade)
@@ -35,7 +35,7 @@ internal sealed partial class Holdings
         if (holding.IsShared && (holding.Downgrade is null || holding.Queues[0].IsUpgrading))
         {
             CommandResult done = new() { Outcome = Outcome.Done, Token = holding.Token };
-            callers.Complete(downgrade, new Completion.Answered(new CommandAnswer { Result = done }));
+            callers.Complete(downgrade, new Completion.Responded(new CommandAnswer { Result = done }));
             return;
         }
         AwaitDowngrade(holding);
@@ -59,12 +59,12 @@ internal sealed partial class Holdings
             open.AddBarrier(downgrade);
     }
 
-    private void OnOperationAnswer(HoldingOperation operation, CommandAnswer answer)
+    private void OnOperationResponse(HoldingOperation operation, CommandAnswer response)
     {
         Holding holding = operation.Holding;
-        callers.Complete(operation, new Completion.Answered(answer));
+        callers.Complete(operation, new Completion.Responded(response));
         // The handle already acts as a read lock, so the downgrade is retried until the cluster applies it.
-        if (operation.IsDowngrade && holding.Node is not null && !ErrorRules.MeansNotHeld(answer.Result.Error))
+        if (operation.IsDowngrade && holding.Node is not null && !ErrorRules.MeansNotHeld(response.Result.Error))
         {
             open.Reissue(operation);
             return;
@@ -74,9 +74,9 @@ internal sealed partial class Holdings
             holding.Downgrade = null;
         if (holding.Node is null)
             return;
-        if (answer.Result.Error == ErrorCode.LockNotHeld)
+        if (response.Result.Error == ErrorCode.LockNotHeld)
             Lose(holding, "The cluster ended the grant.", isOverInLog: true);
-        if (answer.Result.Error != ErrorCode.Ok)
+        if (response.Result.Error != ErrorCode.Ok)
             return;
         switch (operation.Kind)
         {
@@ -105,7 +105,7 @@ internal sealed partial class Holdings
     {
         while (_deadlines.TakeDue() is { } holding)
         {
-            if (holding.GiveBackAt <= clock.Monotonic)
+            if (holding.ReleaseAt <= clock.Monotonic)
             {
                 Lose(holding, MaximumPassed, isOverInLog: false);
             }

@@ -78,7 +78,8 @@ internal sealed partial class Holdings
             queue.Leave(holding);
             if (queue.Waiting.First is { Value: var upgrade } && upgrade.Upgrades == holding)
             {
-                callers.Complete(upgrade, new Completion.Refused(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
+                callers.Complete(upgrade,
+                    new Completion.Rejected(ErrorCode.LockNotHeld, HoldingText.Of(ErrorCode.LockNotHeld, HoldingKind.Lock, isShared: true)));
                 _queues.Leave(upgrade);
             }
         }
@@ -146,7 +147,8 @@ internal sealed partial class Holdings
     /// <returns>Whether locks were released after the request was sent, so that a retry can succeed.</returns>
     private bool MakeRoomFor(AcquireOperation acquire, CommandResult result)
     {
-        if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings) || acquire is not { Caller: not null, Cancel: null })
+        if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings)
+            || acquire is not { Caller: not null, Cancel: null })
             return false;
         foreach (Holding unused in _unused.MakeRoom())
             GiveBack(unused);
@@ -154,7 +156,7 @@ internal sealed partial class Holdings
     }
 
     /// <summary>Releases a session's unused cached locks, so that they do not keep the session open.</summary>
-    private void GiveBackKept(Session session)
+    private void ReleaseCachedLocks(Session session)
     {
         foreach (Holding holding in session.Holdings.Where(holding => holding.Unused is not null).ToArray())
             GiveBack(holding);
@@ -168,6 +170,6 @@ internal sealed partial class Holdings
     {
         Session full = sessions.Current!;
         sessions.DrainCurrent();
-        GiveBackKept(full);
+        ReleaseCachedLocks(full);
     }
 }

@@ -28,7 +28,7 @@ internal sealed partial class Holdings
         }
         // Retry at the server. Only other clients are using up the limit, so no event in this client shows when there
         // is room again.
-        AskAnew(acquire);
+        Reacquire(acquire);
     }
 
     /// <summary>

@@ -45,11 +45,11 @@ internal sealed partial class Holdings
     }
 
     private bool IsUndecided(AcquireOperation acquire) =>
-        !link.IsClusterAway && !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
+        !link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse) && acquire.Queues.Any(queue => queue.Acquires.Count > 0)
         && (acquire.QuorumCheck > _passedCheck || !acquire.Queues.Any(queue => queue.HasRivalOf(acquire)));
 
-    private Completion FailureOfTry(AcquireOperation acquire) => link.IsClusterAway && !acquire.Queues.Any(queue => queue.IsInUse)
-        ? new Completion.TimedOut($"The cluster is unreachable. {link.Trouble}", link.Refusal)
+    private Completion FailureOfTry(AcquireOperation acquire) => link.IsClusterUnreachable && !acquire.Queues.Any(queue => queue.IsInUse)
+        ? new Completion.TimedOut($"The cluster is unreachable. {link.Problem}", link.Rejection)
         : new Completion.NotAcquired();
 
     private void ServeTries(LocalQueue queue)
@@ -109,5 +109,5 @@ internal sealed partial class Holdings
     private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
         result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }
         && queue.OccupantCount > 1 && queue.Acquires.TrueForAll(other => other.IsTrying)
-        && clock.Monotonic < acquire.WaitEnd + options.LastAnswerMax;
+        && clock.Monotonic < acquire.WaitEnd + options.MaxLastResponse;
 }

@@ -22,31 +22,31 @@ internal sealed partial class Holdings(
 
     public TimeSpan NextDue => _deadlines.NextDue;
 
-    public void SetTimersAnew() => _deadlines.SetTimersAnew();
+    public void ResetTimers() => _deadlines.ResetTimers();
 
     /// <summary>
     /// Handles the final response to a command. Transient errors and redirects have already been handled.
     /// </summary>
-    public void OnAnswer(CommandOperation command, CommandAnswer answer, CommandResult result)
+    public void OnResponse(CommandOperation command, CommandAnswer response, CommandResult result)
     {
         switch (command)
         {
             case AcquireOperation acquire:
-                OnAcquireAnswer(acquire, answer, result);
+                OnAcquireResponse(acquire, response, result);
                 break;
             case CancelOperation cancel:
-                OnCancelAnswer(cancel, result);
+                OnCancelResponse(cancel, result);
                 break;
             // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
             case ReleaseOperation when !ErrorRules.MeansNotHeld(result.Error):
-                effects.Log(new ClientEvent.ReleaseRefused(result.Error, answer.Message));
+                effects.Log(new ClientEvent.ReleaseRefused(result.Error, response.Message));
                 open.Reissue(command);
                 break;
             case ReleaseOperation release:
                 EndRelease(release);
                 break;
             case HoldingOperation operation:
-                OnOperationAnswer(operation, answer);
+                OnOperationResponse(operation, response);
                 break;
             case MarkOperation mark:
                 OnMarked(mark, result);
@@ -55,20 +55,20 @@ internal sealed partial class Holdings(
     }
 
     /// <summary>Handles the response to an internal query, which has no caller.</summary>
-    public void OnAnswer(QueryOperation query, QueryAnswer answer)
+    public void OnResponse(QueryOperation query, QueryAnswer response)
     {
         if (query.Measures is { } mark)
-            OnMeasured(mark, answer);
+            OnMeasured(mark, response);
         else if (query.Searches is { } search)
-            OnSearched(search, answer);
+            OnSearched(search, response);
         else if (query == _quorumCheck)
             OnQuorumChecked(hasQuorum: true);
         else if (query.LooksAt is { } queue)
-            OnLooked(queue, answer.Locks.Any(info => info.Waiters.Count > 0));
+            OnLooked(queue, response.Locks.Any(info => info.Waiters.Count > 0));
     }
 
     /// <summary>Handles the rejection of an internal query, which has no caller.</summary>
-    public void OnRefused(QueryOperation query)
+    public void OnRejected(QueryOperation query)
     {
         if (query.Measures?.Holding is { Node: not null } unmeasured)
             Lose(unmeasured, "The remaining hold time could not be read from the cluster.", isOverInLog: false);

@@ -19,7 +19,7 @@ internal sealed class KeepAlives(
     /// </summary>
     public static TimeSpan DueIn(Session session, ClientInstant now)
     {
-        if (session.IsAskedAfterJump)
+        if (session.NeedsKeepAliveAfterJump)
             return TimeSpan.Zero;
         TimeSpan untilThird = session.Lifetime!.Validity / 3 - now.Since(session.Lifetime.Start);
         if (session.KeepAliveSentAt == TimeSpan.MinValue)
@@ -34,7 +34,7 @@ internal sealed class KeepAlives(
         {
             if (!session.IsAlive || DueIn(session, clock.Now) > TimeSpan.Zero)
                 continue;
-            if (session.IsAskedAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
+            if (session.NeedsKeepAliveAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
                 effects.Log(new ClientEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
             Send(session);
         }

@@ -19,7 +19,8 @@ internal sealed class KnownCluster(int groups)
     public int Groups { get; private set; } = groups;
 
     /// <summary>
-    /// The highest log index in any response. The client never reads a state that is older than this index (safety rule 23).
+    /// The highest log index in any response. The client never reads a state that is older than this index (safety rule
+    /// 23).
     /// </summary>
     public long SeenIndex { get; private set; }
 

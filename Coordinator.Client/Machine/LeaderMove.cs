@@ -14,7 +14,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// The client switches to the leader's server if, within one <see cref="Window"/>, forwarded requests outnumber
     /// requests that the current server handled itself by at least this amount.
     /// </summary>
-    public const int HandedOnMin = 100;
+    public const int MinForwarded = 100;
 
     /// <summary>
     /// The minimum period over which forwarded requests are counted. Each client adds up to 50% of jitter, so that
@@ -29,7 +29,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(250);
 
     private string _leader = "";
-    private int _handedOn;
+    private int _forwarded;
     private TimeSpan _windowEnd;
 
     // The link number that identifies the connection being opened to the leader, or null if none is being opened.
@@ -52,24 +52,24 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     /// </summary>
     /// <param name="leaderHint">The address of the leader's server, if a different server responded.</param>
     /// <returns>Whether the client should now connect to the leader's server.</returns>
-    public bool OnAnswer(string leaderHint)
+    public bool OnResponse(string leaderHint)
     {
         if (!options.FollowsLeader || _number is not null)
             return false;
         string? leader = ClientEndpoint.Hinted(leaderHint, link.Endpoint);
         if (leader is null || leader == link.Endpoint.TrimEnd('/'))
         {
-            _handedOn = Math.Max(0, _handedOn - 1);
+            _forwarded = Math.Max(0, _forwarded - 1);
             return false;
         }
         bool isOver = clock.Monotonic >= _windowEnd;
         if (leader == _leader && !isOver)
         {
-            _handedOn++;
+            _forwarded++;
             return false;
         }
-        bool isWorthIt = leader == _leader && _handedOn >= HandedOnMin && clock.Monotonic >= _notBefore;
-        (_leader, _handedOn) = (leader, 1);
+        bool isWorthIt = leader == _leader && _forwarded >= MinForwarded && clock.Monotonic >= _notBefore;
+        (_leader, _forwarded) = (leader, 1);
         _windowEnd = clock.Monotonic + backoff.Spread(Window);
         return isWorthIt;
     }
@@ -77,7 +77,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     public void Open()
     {
         _number = link.NewNumber();
-        _giveUpAt = clock.Monotonic + options.SilenceMax;
+        _giveUpAt = clock.Monotonic + options.MaxSilence;
         effects.Add(new ClientEffect.ConnectBeside(_number.Value, _leader));
     }
 
@@ -129,7 +129,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
         if (IsConnected)
             Decline();
         else
-            Fail($"The server did not respond within {options.SilenceMax}.");
+            Fail($"The server did not respond within {options.MaxSilence}.");
     }
 
     /// <summary>

@@ -33,7 +33,7 @@ internal sealed class RenewLeaseOperation(string name, long leaseId, Lease? leas
 {
     public Lease? Lease => lease;
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     public override Command MakeCommand() => new() { RenewLease = new RenewLease { Name = name, LeaseId = leaseId } };
 }
@@ -43,7 +43,7 @@ internal sealed class ReleaseLeaseOperation(string name, long leaseId, Lease? le
 {
     public Lease? Lease => lease;
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     public override Command MakeCommand() => new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = leaseId } };
 }

@@ -18,7 +18,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
 
     // Include the periodic check for wall clock jumps, because nothing else schedules it if the client has leases but
     // no session.
-    public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallLookDue) : TimeSpan.MaxValue;
+    public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallCheckDue) : TimeSpan.MaxValue;
 
     public void Begin(LeaseOperation operation)
     {
@@ -32,7 +32,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         }
         if (operation is RenewLeaseOperation { Lease.IsOver: true })
         {
-            callers.Complete(operation, new Completion.Refused(ErrorCode.LeaseNotFound, ErrorText.Of(ErrorCode.LeaseNotFound)));
+            callers.Complete(operation, new Completion.Rejected(ErrorCode.LeaseNotFound, ErrorText.Of(ErrorCode.LeaseNotFound)));
             return;
         }
         if (operation is ReleaseLeaseOperation { Lease: { IsOver: false } released })
@@ -45,7 +45,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     /// <summary>
     /// Handles the final response to a lease request. Transient errors and redirects have already been handled.
     /// </summary>
-    public void OnAnswer(LeaseOperation operation, CommandAnswer answer, CommandResult result)
+    public void OnResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         // Do not return a lease that might have expired. Resending the request renews the same lease.
         if (operation is AcquireLeaseOperation { Caller: not null } late && result.Outcome == Outcome.Granted
@@ -57,24 +57,24 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         switch (operation)
         {
             case AcquireLeaseOperation acquire:
-                OnAcquired(acquire, answer, result);
+                OnAcquired(acquire, response, result);
                 break;
             case RenewLeaseOperation renew:
-                OnRenewed(renew, answer, result);
+                OnRenewed(renew, response, result);
                 break;
             default:
-                callers.Complete(operation, new Completion.Answered(answer));
+                callers.Complete(operation, new Completion.Responded(response));
                 break;
         }
         open.Close(operation);
     }
 
-    private void OnAcquired(AcquireLeaseOperation acquire, CommandAnswer answer, CommandResult result)
+    private void OnAcquired(AcquireLeaseOperation acquire, CommandAnswer response, CommandResult result)
     {
         if (result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
             bool isTaken = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired;
-            callers.Complete(acquire, isTaken ? new Completion.NotAcquired() : new Completion.Refused(result.Error, answer.Message, result.Quota));
+            callers.Complete(acquire, isTaken ? new Completion.NotAcquired() : new Completion.Rejected(result.Error, response.Message, result.Quota));
             return;
         }
         if (acquire.Caller is null)
@@ -93,9 +93,9 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         callers.Complete(acquire, new Completion.Leased(lease));
     }
 
-    private void OnRenewed(RenewLeaseOperation renew, CommandAnswer answer, CommandResult result)
+    private void OnRenewed(RenewLeaseOperation renew, CommandAnswer response, CommandResult result)
     {
-        callers.Complete(renew, new Completion.Answered(answer));
+        callers.Complete(renew, new Completion.Responded(response));
         if (renew.Lease is not { IsOver: false } lease)
             return;
         if (lease.Renewal == renew)
@@ -131,7 +131,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     }
 
     /// <summary>Recomputes all timers, because the wall clock might have diverged from the monotonic clock.</summary>
-    public void SetTimersAnew()
+    public void ResetTimers()
     {
         foreach (Lease lease in _timers.ToArray())
             SetTimer(lease);

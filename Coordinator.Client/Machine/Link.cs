@@ -12,7 +12,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 {
     // The number of consecutive rejections by one server after which the client tries another server. A leader election
     // has usually finished by then.
-    private const int RefusalsMax = 4;
+    private const int MaxRejections = 4;
 
     private Phase _phase = Phase.Idle;
     private int _number;
@@ -27,18 +27,18 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     private int _failures;
 
     // The number of consecutive rejections on this connection that were caused by the state of the connected server.
-    private int _refusals;
+    private int _rejections;
 
-    private string _trouble = "";
+    private string _problem = "";
 
     // The latest rejection, its time, and the number of failed connections at that time.
-    private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _refusal;
+    private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _rejection;
 
     // The number of outstanding responses that are expected promptly.
     private int _expected;
 
     // The time at which data last arrived, or at which a response first became outstanding.
-    private TimeSpan _silentSince;
+    private TimeSpan _unresponsiveSince;
 
     // The arrival times of the last complete frame and the last partial frame.
     private TimeSpan _frameAt;
@@ -69,15 +69,15 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// A description of the latest connection problem, for use in timeout messages. A recent rejection by a server
     /// takes precedence over a later connection failure, because it is more informative.
     /// </summary>
-    public string Trouble => IsRefusalRecent ? _refusal!.Value.Text
-        : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
-        : _trouble;
+    public string Problem => IsRejectionRecent ? _rejection!.Value.Text
+        : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
+        : _problem;
 
     /// <summary>
     /// The error code with which a server recently rejected a request, or <see langword="null"/> if there was no recent
     /// rejection.
     /// </summary>
-    public ErrorCode? Refusal => IsRefusalRecent ? _refusal!.Value.Code : null;
+    public ErrorCode? Rejection => IsRejectionRecent ? _rejection!.Value.Code : null;
 
     /// <summary>
     /// The number of consecutive connections that the client closed because their server could not reach a quorum.
@@ -89,8 +89,8 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// if other requests have succeeded since. The rejection is no longer reported once all endpoints have failed after
     /// it.
     /// </summary>
-    private bool IsRefusalRecent => _refusal is { } refusal && clock.Monotonic - refusal.At <= options.RequestTimeout
-        && _failures - refusal.Failures <= options.Endpoints.Count;
+    private bool IsRejectionRecent => _rejection is { } rejection && clock.Monotonic - rejection.At <= options.RequestTimeout
+        && _failures - rejection.Failures <= options.Endpoints.Count;
 
     public bool IsIdle => _phase == Phase.Idle;
 
@@ -99,7 +99,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public bool IsReady => _phase == Phase.Ready;
 
     /// <summary>Whether all endpoints have failed since the last successful response.</summary>
-    public bool IsClusterAway => !IsReady && _failures > options.Endpoints.Count;
+    public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count;
 
     /// <summary>
     /// The arrival time of a partial frame that followed the last complete frame, or <see langword="null"/> if there is
@@ -114,16 +114,16 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         get
         {
             bool isOwed = _phase is Phase.Connecting or Phase.Greeting || (IsReady && _expected > 0);
-            return isOwed ? Later(_silentSince + Patience, clock.ListeningEnd) : TimeSpan.MaxValue;
+            return isOwed ? Later(_unresponsiveSince + WaitTimeout, clock.ListeningEnd) : TimeSpan.MaxValue;
         }
     }
 
-    private TimeSpan Patience =>
-        IsReady ? options.QuorumSilenceMax(CutOffs)
+    private TimeSpan WaitTimeout =>
+        IsReady ? options.MaxQuorumSilence(CutOffs)
         // Use a short connection timeout while a session is alive, so that the client can try another server before the
         // session expires.
-        : sessions.IsAnyAlive ? options.SilenceMax
-        : options.ConnectMax(_failures / options.Endpoints.Count);
+        : sessions.IsAnyAlive ? options.MaxSilence
+        : options.MaxConnect(_failures / options.Endpoints.Count);
 
     /// <summary>
     /// Returns whether <paramref name="number"/> identifies the current connection and that connection is not closed.
@@ -141,7 +141,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         IsHinted = _hint is not null;
         Endpoint = _hint ?? options.Endpoints[_nextEndpoint % options.Endpoints.Count];
         _hint = null;
-        _silentSince = clock.Monotonic;
+        _unresponsiveSince = clock.Monotonic;
         effects.Add(new ClientEffect.Connect(_number, Endpoint));
     }
 
@@ -165,7 +165,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         if (number != _number || _phase != Phase.Connecting)
             return;
         _phase = Phase.Greeting;
-        _silentSince = clock.Monotonic;
+        _unresponsiveSince = clock.Monotonic;
         Send(new ClientFrame
         {
             Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName },
@@ -176,7 +176,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void Begin(string siloId)
     {
         _phase = Phase.Ready;
-        _refusals = 0;
+        _rejections = 0;
         _expected = 0;
         effects.Log(new ClientEvent.Connected(Endpoint, siloId));
     }
@@ -187,7 +187,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void Expect()
     {
         if (_expected++ == 0)
-            _silentSince = clock.Monotonic;
+            _unresponsiveSince = clock.Monotonic;
     }
 
     public void Unexpect() => _expected = Math.Max(0, _expected - 1);
@@ -198,7 +198,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     {
         if (number != _number || _phase is not (Phase.Greeting or Phase.Ready))
             return false;
-        _silentSince = _frameAt = clock.Monotonic;
+        _unresponsiveSince = _frameAt = clock.Monotonic;
         return true;
     }
 
@@ -208,8 +208,8 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// </summary>
     public void HearPart(int number, TimeSpan since)
     {
-        if (number == _number && _silentSince < since)
-            _silentSince = _partAt = since;
+        if (number == _number && _unresponsiveSince < since)
+            _unresponsiveSince = _partAt = since;
     }
 
     /// <summary>Checks whether the server has been unresponsive for too long.</summary>
@@ -220,7 +220,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
             return null;
         // WebSocket pings would already have detected a dead connection. If this timeout expires on a ready connection,
         // the server is therefore alive but cannot reach a quorum.
-        string reason = $"The server did not respond within {Patience}.";
+        string reason = $"The server did not respond within {WaitTimeout}.";
         if (IsReady)
             CutOff(reason);
         return reason;
@@ -230,35 +230,35 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void CutOff(string reason)
     {
         CutOffs++;
-        NoteRefusal(ErrorCode.NoQuorum, reason);
+        NoteRejection(ErrorCode.NoQuorum, reason);
     }
 
     /// <summary>Resets the failure counts after a successful response.</summary>
-    public void OnGoodAnswer()
+    public void OnSuccess()
     {
-        if (_refusal is { } refusal)
-            _refusal = refusal with { Failures = 0 };
+        if (_rejection is { } rejection)
+            _rejection = rejection with { Failures = 0 };
         _failures = 0;
-        _refusals = 0;
+        _rejections = 0;
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>
     /// <returns>The reason to try another server, or <see langword="null"/> to keep the connection.</returns>
-    public string? OnRefusal(ErrorCode code, string message, string leaderHint)
+    public string? OnRejection(ErrorCode code, string message, string leaderHint)
     {
-        NoteRefusal(code, message);
+        NoteRejection(code, message);
         if (code == ErrorCode.NotLeader && ClientEndpoint.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
         {
             _hint = leader;
             return $"The server redirected the client to the leader at {leader}.";
         }
-        return ErrorRules.IsOfTheSilo(code) && options.Endpoints.Count > 1 && ++_refusals >= RefusalsMax
-            ? $"The server rejected {RefusalsMax} consecutive requests, most recently with {code}."
+        return ErrorRules.IsSiloSpecific(code) && options.Endpoints.Count > 1 && ++_rejections >= MaxRejections
+            ? $"The server rejected {MaxRejections} consecutive requests, most recently with {code}."
             : null;
     }
 
-    private void NoteRefusal(ErrorCode code, string message) =>
-        _refusal = (code, $"{Endpoint}: {code}. {message}".TrimEnd(), clock.Monotonic, _failures);
+    private void NoteRejection(ErrorCode code, string message) =>
+        _rejection = (code, $"{Endpoint}: {code}. {message}".TrimEnd(), clock.Monotonic, _failures);
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
@@ -267,7 +267,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     /// </summary>
     public void End(string reason)
     {
-        _trouble = $"{Endpoint}: {reason}";
+        _problem = $"{Endpoint}: {reason}";
         effects.Log(new ClientEvent.NotConnected(Endpoint, reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
         _failures++;

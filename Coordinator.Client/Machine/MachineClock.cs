@@ -21,20 +21,20 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
     /// The time at which deadlines are next checked against the wall clock. Until then, they are checked only against
     /// the monotonic clock.
     /// </summary>
-    public TimeSpan WallLookDue { get; private set; } = TimeSpan.MinValue;
+    public TimeSpan WallCheckDue { get; private set; } = TimeSpan.MinValue;
 
     /// <summary>
     /// The time until which the client might still be reading data that arrived while it was paused or starved of CPU.
     /// The server is not considered unresponsive before then.
     /// </summary>
     public TimeSpan ListeningEnd =>
-        _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.SilenceMax;
+        _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.MaxSilence;
 
     public void Advance(ClientInstant now)
     {
         TimeSpan monotonic = Later(now.Monotonic, Monotonic);
         Now = now with { Monotonic = monotonic };
-        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.LateMax)
+        if (_tickDue != TimeSpan.MaxValue && monotonic - _tickDue > options.MaxLate)
             _inTimeSince = monotonic;
         _tickDue = TimeSpan.MaxValue;
     }
@@ -48,13 +48,13 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
     /// be too expensive for a client with thousands of leases.
     /// </summary>
     /// <returns>Whether to check now. If so, the next check is scheduled.</returns>
-    public bool BeginWallLook()
+    public bool BeginWallCheck()
     {
         TimeSpan ahead = Now.Wall - Monotonic;
-        if (Monotonic < WallLookDue && (ahead - _wallAhead).Duration() < MachineOptions.WallJumpMin)
+        if (Monotonic < WallCheckDue && (ahead - _wallAhead).Duration() < MachineOptions.MinWallJump)
             return false;
         _wallAhead = ahead;
-        WallLookDue = Monotonic + options.WallCheckInterval;
+        WallCheckDue = Monotonic + options.WallCheckInterval;
         return true;
     }
 

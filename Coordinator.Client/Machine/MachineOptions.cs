@@ -36,13 +36,13 @@ internal sealed record MachineOptions
     /// The maximum number of items that a stream buffers for its consumer. Above this limit, the watch is suspended
     /// until the consumer catches up.
     /// </summary>
-    public int StreamItemsMax { get; init; } = 4096;
+    public int MaxStreamItems { get; init; } = 4096;
 
     /// <summary>
     /// The maximum number of bytes that a stream buffers for its consumer. Above this limit, the watch is suspended
     /// until the consumer catches up.
     /// </summary>
-    public long StreamBytesMax { get; init; } = 4 * 1024 * 1024;
+    public long MaxStreamBytes { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>The seed of the random jitter.</summary>
     public required int Seed { get; init; }
@@ -55,21 +55,21 @@ internal sealed record MachineOptions
     /// <summary>
     /// The time without data after which a connection with an outstanding response is considered dead.
     /// </summary>
-    public TimeSpan SilenceMax => Min(SessionTtl / 4, Min(RequestTimeout / 2, TimeSpan.FromSeconds(5)));
+    public TimeSpan MaxSilence => Min(SessionTtl / 4, Min(RequestTimeout / 2, TimeSpan.FromSeconds(5)));
 
     /// <summary>
     /// Returns the timeout of a connection attempt. It starts short, so that a dead server does not cause the session
     /// to expire. It grows after all endpoints have failed, because a slow link or a busy server can need longer.
     /// </summary>
     /// <param name="rounds">The number of passes over all endpoints since the last successful response.</param>
-    public TimeSpan ConnectMax(int rounds) =>
-        Max(SilenceMax, ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
+    public TimeSpan MaxConnect(int rounds) =>
+        Max(MaxSilence, ExponentialBackoff.GetDelay(MaxSilence, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
     /// <summary>
     /// The interval at which the client checks that its server can reach a quorum, if the client otherwise only reads
     /// that server's local state.
     /// </summary>
-    public static readonly TimeSpan QuorumAskedEvery = TimeSpan.FromSeconds(15);
+    public static readonly TimeSpan QuorumCheckInterval = TimeSpan.FromSeconds(15);
 
     /// <summary>
     /// Returns how long the client waits for a response that shows that its server can reach a quorum, before it
@@ -79,40 +79,40 @@ internal sealed record MachineOptions
     /// <param name="cutOffs">
     /// The number of servers that the client has left for this reason since the last response from a quorum.
     /// </param>
-    public TimeSpan QuorumSilenceMax(int cutOffs)
+    public TimeSpan MaxQuorumSilence(int cutOffs)
     {
         // Assume at least three servers, because one address can resolve to several servers.
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
-        return ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
+        return ExponentialBackoff.GetDelay(MaxSilence, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
 
     /// <summary>
     /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.
     /// </summary>
-    public TimeSpan LateMax => SilenceMax / 4;
+    public TimeSpan MaxLate => MaxSilence / 4;
 
     /// <summary>
     /// The extra time that a server has to report that an acquire request timed out, before the client cancels the
     /// request itself.
     /// </summary>
-    public TimeSpan WaitGrace => Min(SilenceMax, TimeSpan.FromMilliseconds(500));
+    public TimeSpan WaitGrace => Min(MaxSilence, TimeSpan.FromMilliseconds(500));
 
     /// <summary>
     /// The time that the cluster has to respond to an acquire request that does not wait, or whose wait time has
     /// elapsed.
     /// </summary>
-    public TimeSpan LastAnswerMax => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
+    public TimeSpan MaxLastResponse => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
 
     /// <summary>
     /// The maximum retry delay, which is short enough for several attempts within a session's lifetime.
     /// </summary>
-    public TimeSpan BackoffMax => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
+    public TimeSpan MaxBackoff => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
 
     /// <summary>
     /// The smallest change in the difference between the wall clock and the monotonic clock that counts as a clock
     /// jump. A smaller change is negligible even for the shortest TTL.
     /// </summary>
-    public static readonly TimeSpan WallJumpMin = TimeSpan.FromMilliseconds(1);
+    public static readonly TimeSpan MinWallJump = TimeSpan.FromMilliseconds(1);
 
     /// <summary>
     /// The interval between wall clock checks while a session is alive. A system sleep might be visible only on that
@@ -124,12 +124,12 @@ internal sealed record MachineOptions
     /// <summary>
     /// The time that the cluster has to confirm a session or grant whose deadline has passed only on the wall clock.
     /// </summary>
-    public TimeSpan AnswerMax => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
+    public TimeSpan MaxResponse => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
 
     /// <summary>
     /// Creates the lifetime of a session, lease or grant whose request was sent at <paramref name="sent"/>.
     /// </summary>
-    public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, AnswerMax);
+    public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, MaxResponse);
 
     /// <summary>The time after which a waiting acquire request is checked for a possible deadlock.</summary>
     public TimeSpan LongWait { get; init; } = TimeSpan.FromSeconds(5);
@@ -137,7 +137,7 @@ internal sealed record MachineOptions
     /// <summary>
     /// The maximum time that a disposed client spends closing its sessions and releasing its leases in the cluster.
     /// </summary>
-    public TimeSpan ShutdownMax => Min(RequestTimeout, TimeSpan.FromSeconds(2));
+    public TimeSpan MaxShutdown => Min(RequestTimeout, TimeSpan.FromSeconds(2));
 
     /// <summary>
     /// The interval at which the client checks whether another client's writer is still waiting for a lock, while local

@@ -142,11 +142,11 @@ internal sealed class OpenOperations(
         operation.LastSent = clock.Now;
         operation.RetryAt = TimeSpan.MaxValue;
         operation.OverdueAt =
-            operation.IsAnsweredSoon ? clock.Monotonic + options.RequestTimeout : TimeSpan.MaxValue;
-        if (operation.IsAnsweredSoon)
+            operation.IsCompletedSoon ? clock.Monotonic + options.RequestTimeout : TimeSpan.MaxValue;
+        if (operation.IsCompletedSoon)
             link.Expect();
         if (operation is StreamOperation)
-            quorum.OnOwnStateShown();
+            quorum.OnLocalRead();
         link.Send(operation.Frame!);
     }
 
@@ -276,7 +276,7 @@ internal sealed class OpenOperations(
     public void OffWire(Operation operation)
     {
         operation.IsOnWire = false;
-        if (operation.IsAnsweredSoon)
+        if (operation.IsCompletedSoon)
             link.Unexpect();
     }
 

@@ -76,13 +76,13 @@ internal abstract class Operation : ITimed
     /// Whether a prompt response is expected. It is <see langword="false"/> for watches and for acquire requests that
     /// wait for a lock.
     /// </summary>
-    public virtual bool IsAnsweredSoon => true;
+    public virtual bool IsCompletedSoon => true;
 
     /// <summary>
     /// Whether the operation is exempt from the limit on open requests. Releases are exempt because other callers wait
     /// for them. Lease renewals are exempt because a delay could let the lease expire.
     /// </summary>
-    public virtual bool IsAlwaysLetIn => false;
+    public virtual bool BypassesRequestLimit => false;
 
     /// <summary>
     /// Whether the operation must wait while a barrier in the <see cref="SendQueue"/> blocks it. Cancel requests and
@@ -115,11 +115,11 @@ internal sealed class QueryOperation(Query query) : Operation
     /// Whether the query is the client's internal check that the server can reach a quorum. That check has a separate
     /// timeout.
     /// </summary>
-    public bool IsQuestion { get; init; }
+    public bool IsQuorumCheck { get; init; }
 
-    public override bool IsAnsweredSoon => !IsQuestion;
+    public override bool IsCompletedSoon => !IsQuorumCheck;
 
-    public override bool IsAlwaysLetIn => IsProbe;
+    public override bool BypassesRequestLimit => IsProbe;
 
     // A caller might read a key to learn whether an abandoned write was applied. A linearizable read must therefore
     // wait until the outcome of that write is final.
@@ -191,7 +191,7 @@ internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandO
     /// <summary>Whether the caller waits for the cluster's confirmation without a timeout.</summary>
     public bool IsPatient { get; init; }
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     public override Command MakeCommand(TimeSpan now) => new() { ReleaseLock = Holding.ToReleaseLock(part) };
 }
@@ -208,7 +208,7 @@ internal sealed class HoldingOperation(Holding holding, Command command) : Comma
 
     public bool IsDowngrade => Kind == Command.OperationOneofCase.DowngradeLock;
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     // Create a downgrade command only now, because an upgrade can change the fencing token after the caller has
     // requested the downgrade.

@@ -13,14 +13,14 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     // The time at which the client started to wait for a response that needs a quorum (null if it is not waiting for
     // one), and how long it waits for that response.
     private TimeSpan? _awaitedSince;
-    private TimeSpan _patience;
+    private TimeSpan _timeout;
 
     // Whether a caller is reading the server's local state, which needs no quorum.
     private bool _showsOwnState;
     private TimeSpan _questionAt = TimeSpan.MaxValue;
     private QueryOperation? _question;
 
-    public TimeSpan QuestionDue => link.IsReady && _awaitedSince is null ? _questionAt : TimeSpan.MaxValue;
+    public TimeSpan QuorumCheckDue => link.IsReady && _awaitedSince is null ? _questionAt : TimeSpan.MaxValue;
 
     public TimeSpan SilenceEnd
     {
@@ -28,13 +28,13 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         {
             if (!link.IsReady || _awaitedSince is not { } since)
                 return TimeSpan.MaxValue;
-            TimeSpan end = since + _patience;
+            TimeSpan end = since + _timeout;
             // Extend the timeout if a large response is still arriving, because other responses are queued behind it.
             // The extension is shorter while a session is alive, so that the session does not expire.
             if (link.PartAt is { } partAt)
             {
-                TimeSpan longest = sessions.IsAnyAlive ? 2 * _patience : options.RequestTimeout;
-                end = Later(end, Earlier(partAt + options.SilenceMax, since + longest));
+                TimeSpan longest = sessions.IsAnyAlive ? 2 * _timeout : options.RequestTimeout;
+                end = Later(end, Earlier(partAt + options.MaxSilence, since + longest));
             }
             return Later(end, clock.ListeningEnd);
         }
@@ -44,7 +44,7 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     {
         _awaitedSince = null;
         _showsOwnState = false;
-        _patience = backoff.Spread(options.QuorumSilenceMax(link.CutOffs));
+        _timeout = backoff.Spread(options.MaxQuorumSilence(link.CutOffs));
         // After leaving a partitioned server, check the new server immediately.
         _questionAt = link.CutOffs == 0 ? TimeSpan.MaxValue : clock.Monotonic;
     }
@@ -67,15 +67,15 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     public void OnHeard()
     {
         _awaitedSince = null;
-        _questionAt = _showsOwnState ? clock.Monotonic + MachineOptions.QuorumAskedEvery : TimeSpan.MaxValue;
+        _questionAt = _showsOwnState ? clock.Monotonic + MachineOptions.QuorumCheckInterval : TimeSpan.MaxValue;
         if (link.CutOffs == 0)
             return;
         link.CutOffs = 0;
-        _patience = backoff.Spread(options.QuorumSilenceMax(0));
+        _timeout = backoff.Spread(options.MaxQuorumSilence(0));
     }
 
     /// <summary>Handles the rejection of a keep-alive or a quorum check.</summary>
-    public void OnRefused(ErrorCode code)
+    public void OnRejected(ErrorCode code)
     {
         // An Overloaded error shows that a leader exists, so treat it as a response from a quorum. Switching to another
         // server would only add to the leader's load.
@@ -87,10 +87,10 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     /// Schedules a quorum check because a caller is reading the server's local state, which could become stale
     /// unnoticed.
     /// </summary>
-    public void OnOwnStateShown()
+    public void OnLocalRead()
     {
         _showsOwnState = true;
-        AskBy(clock.Monotonic + MachineOptions.QuorumAskedEvery);
+        AskBy(clock.Monotonic + MachineOptions.QuorumCheckInterval);
     }
 
     public void AskBy(TimeSpan time) => _questionAt = Earlier(_questionAt, time);
@@ -100,19 +100,19 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     {
         _questionAt = TimeSpan.MaxValue;
         // Every caller is allowed to make this small read, whether or not the session exists.
-        _question = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = id, IsQuestion = true };
+        _question = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = id, IsQuorumCheck = true };
         Expect();
         return _question;
     }
 
-    public bool IsQuestion(QueryOperation query) => query == _question;
+    public bool IsQuorumCheck(QueryOperation query) => query == _question;
 
     /// <summary>Records the response to a quorum check.</summary>
     /// <param name="hasStreams">
     /// Whether any watch is open. An open watch depends on the server's local state continuously, so periodic quorum
     /// checks must continue. A single read schedules its own check.
     /// </param>
-    public void OnQuestionAnswered(bool hasStreams)
+    public void OnQuorumCheckCompleted(bool hasStreams)
     {
         _question = null;
         _showsOwnState = hasStreams;

@@ -31,7 +31,7 @@ internal sealed class RequestWindow
 
     private readonly Queue<RequestSlot> _slots = new();
     private long _nextId = 1;
-    private long _highestAnsweredId;
+    private long _highestCompletedId;
 
     public bool HasRoom => _nextId - AnsweredBelow < MaxSize;
 
@@ -57,11 +57,11 @@ internal sealed class RequestWindow
     }
 
     /// <summary>Records that the request has reached the log.</summary>
-    public void OnAnswered(RequestSlot slot) => _highestAnsweredId = Math.Max(_highestAnsweredId, slot.RequestId);
+    public void OnCompleted(RequestSlot slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
 
     // A waiting acquire request leaves the window when a later request has a response. It also leaves when the window
     // is full, because a window that contains only waiting requests would never get such a response.
     private bool CanDetach(RequestSlot slot) =>
         slot.Operation is AcquireOperation { IsTry: false, IsOnWire: true, Cancel: null }
-        && (slot.RequestId < _highestAnsweredId || _nextId - slot.RequestId >= MaxSize);
+        && (slot.RequestId < _highestCompletedId || _nextId - slot.RequestId >= MaxSize);
 }

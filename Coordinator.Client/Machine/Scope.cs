@@ -61,7 +61,7 @@ internal readonly record struct Scope
     }
 
     /// <summary>Returns the error that explains why the scope does not map to exactly one group.</summary>
-    public (ErrorCode Code, string Message) Refusal(int groups)
+    public (ErrorCode Code, string Message) Rejection(int groups)
     {
         if (_group is { } group && GroupRules.Check(group, groups) is { } problem)
             return problem;
@@ -70,7 +70,8 @@ internal readonly record struct Scope
         string[] texts = [.. _name is null ? [] : new[] { _name }, .. _names ?? [], .. _prefixes ?? []];
         string quoted = string.Join(", ", texts.Distinct().Select(text => $"\"{text}\""));
         return (ErrorCode.SpansGroups,
-            $"The cluster has {groups} groups, and the request for {quoted} spans more than one of them. Give names that are used together a common " + "namespace (the part before the first '/'), such as \"orders/…\".");
+            $"The cluster has {groups} groups, and the request for {quoted} spans more than one of them. Give names that are used together a common "
+                + "namespace (the part before the first '/'), such as \"orders/…\".");
     }
 
     private static bool Agree(int? next, ref int? found)

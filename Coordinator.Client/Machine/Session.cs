@@ -87,7 +87,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// The server's latest list of this session's locks, with the log index that the list reflects. It is
     /// <see langword="null"/> until the <see cref="Observer"/> stream delivers a list.
     /// </summary>
-    public (long Index, ILookup<ResourceKey, SessionHolding> Holdings)? Told { get; set; }
+    public (long Index, ILookup<ResourceKey, SessionHolding> Holdings)? Reported { get; set; }
 
     /// <summary>
     /// The <c>LossMonitor</c> that watches this session's deadline. It is typed as <c>object</c> because the state
@@ -107,7 +107,7 @@ internal sealed class Session(byte[] nonce, long correlationId)
     /// Whether a keep-alive must be sent now, because a wall clock jump was detected after the last keep-alive was
     /// sent.
     /// </summary>
-    public bool IsAskedAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;
+    public bool NeedsKeepAliveAfterJump => KeepAliveSentAt < Lifetime!.JumpSeenAt;
 
     public Command MakeCreate(string metadata) => new()
     {

@@ -10,10 +10,10 @@ namespace Coordinator.Client.Machine;
 /// forward or the machine was paused and its monotonic clock stopped. The client cannot distinguish these cases, so it
 /// checks with the cluster.
 /// </remarks>
-/// <param name="answerMax">
+/// <param name="maxResponse">
 /// The time that the cluster has to respond to that check, measured from when the clock jump was first observed.
 /// </param>
-internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan answerMax)
+internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan maxResponse)
 {
     // If the wall clock is ahead of the monotonic clock by less than 1/JumpParts of the validity period, the difference
     // counts as clock drift and not as a jump.
@@ -42,8 +42,8 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
         if (!SeesJump(now))
             return remaining;
         TimeSpan byMonotonic = validity - (now.Monotonic - start.Monotonic);
-        TimeSpan untilAnswer = JumpSeenAt + answerMax - now.Monotonic;
-        TimeSpan longer = remaining > untilAnswer ? remaining : untilAnswer;
+        TimeSpan untilResponse = JumpSeenAt + maxResponse - now.Monotonic;
+        TimeSpan longer = remaining > untilResponse ? remaining : untilResponse;
         return byMonotonic < longer ? byMonotonic : longer;
     }
 
@@ -59,7 +59,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// Returns a new lifetime that starts at <paramref name="sent"/>, the time at which a confirmed renewal was sent.
     /// If the renewal was sent before a wall clock jump, the new lifetime still records that jump.
     /// </summary>
-    public SessionLifetime RenewedAt(ClientInstant sent, TimeSpan newValidity) => new(sent, newValidity, answerMax)
+    public SessionLifetime RenewedAt(ClientInstant sent, TimeSpan newValidity) => new(sent, newValidity, maxResponse)
     {
         _jumpSeenAt = sent.Monotonic < JumpSeenAt ? JumpSeenAt.Ticks : TimeSpan.MinValue.Ticks,
     };
@@ -75,7 +75,7 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     /// <summary>Returns the reason why the lifetime has ended.</summary>
     /// <param name="usually">The reason to return unless only the wall clock has passed the deadline.</param>
     public string WhyOver(ClientInstant now, string usually) =>
-        DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {answerMax}." : usually;
+        DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {maxResponse}." : usually;
 
     private bool SeesJump(ClientInstant now)
     {

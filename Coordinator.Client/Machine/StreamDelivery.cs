@@ -19,7 +19,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
 
     public void PauseIfBehind(StreamOperation stream)
     {
-        if (stream.WaitingItems <= options.StreamItemsMax && stream.WaitingBytes <= options.StreamBytesMax)
+        if (stream.WaitingItems <= options.MaxStreamItems && stream.WaitingBytes <= options.MaxStreamBytes)
             return;
         open.Withdraw(stream);
         stream.IsPaused = true;
@@ -33,8 +33,8 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
         stream.WaitingBytes -= bytes;
         // Resume the watch only when the buffer is well below its limit, because each resume makes the server search
         // its history.
-        if (stream.IsPaused && stream.WaitingItems <= options.StreamItemsMax / 4
-            && stream.WaitingBytes <= options.StreamBytesMax / 4)
+        if (stream.IsPaused && stream.WaitingItems <= options.MaxStreamItems / 4
+            && stream.WaitingBytes <= options.MaxStreamBytes / 4)
         {
             Unpause(stream);
             open.Add(stream);
@@ -64,7 +64,8 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
             else
                 open.Close(stream);
             callers.Complete(stream, new Completion.StreamEnded(
-                ErrorCode.Compacted, "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
+                ErrorCode.Compacted,
+                "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
         }
     }
 

@@ -10,7 +10,7 @@ namespace Coordinator.Client.Machine;
 internal abstract class StreamOperation : Operation
 {
     /// <summary>Always <see langword="false"/>, because a watch can be idle for days.</summary>
-    public override bool IsAnsweredSoon => false;
+    public override bool IsCompletedSoon => false;
 
     /// <summary>Whether the cluster has sent at least one successful response for this stream.</summary>
     public bool HasBegun { get; set; }

@@ -7,14 +7,14 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed class UnusedHoldings(MachineClock clock)
 {
-    private const int CountMax = 256;
+    private const int MaxCount = 256;
 
     // After the cache size limit was lowered, it grows by one each time this interval passes without another rejection.
     private static readonly TimeSpan RoomGrowsAfter = TimeSpan.FromSeconds(10);
 
     // Ordered from least to most recently released.
     private readonly LinkedList<Holding> _holdings = new();
-    private int _maxThen = CountMax;
+    private int _maxThen = MaxCount;
 
     /// <summary>
     /// The time at which the cached locks were last released because the client held too many locks, or
@@ -30,8 +30,8 @@ internal sealed class UnusedHoldings(MachineClock clock)
     public Holding? Surplus => _holdings.Count > Max ? _holdings.First!.Value : null;
 
     private int Max => RoomMadeAt == TimeSpan.MinValue
-        ? CountMax
-        : (int)Math.Min(CountMax, _maxThen + (clock.Monotonic - RoomMadeAt) / RoomGrowsAfter);
+        ? MaxCount
+        : (int)Math.Min(MaxCount, _maxThen + (clock.Monotonic - RoomMadeAt) / RoomGrowsAfter);
 
     public void Add(Holding holding) => holding.Unused = _holdings.AddLast(holding);
 

@@ -26,7 +26,8 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     /// <summary>
     /// The revision of the latest rollout that was published to all instances, or 0 if there is none.
     /// </summary>
-    public long LastPublished => _releases.Values.Where(one => one.Release.State == ReleaseState.Published).Select(one => one.Entry.ModifyRevision).DefaultIfEmpty().Max();
+    public long LastPublished =>
+        _releases.Values.Where(one => one.Release.State == ReleaseState.Published).Select(one => one.Entry.ModifyRevision).DefaultIfEmpty().Max();
 
     /// <summary>
     /// Returns whether the known rollouts lag behind the settings while a rollout is active for this instance. Settings

@@ -16,15 +16,15 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// The maximum number of changes in one rollout. The publishing transaction needs one check and one step for each
     /// change, and one more of each for the rollout record.
     /// </summary>
-    public const int ChangesMax = (Limits.TransactionOperationsMax / 2) - 1;
+    public const int MaxChanges = (Limits.TransactionOperationsMax / 2) - 1;
 
     /// <summary>
     /// The maximum size of a stored rollout, which leaves room for names and for data that the server adds.
     /// </summary>
-    private const int StoredBytesMax = Limits.ValueBytesMax - 1024;
-    private const int RequestBytesMax = Limits.RequestBytesMax - (128 * 1024);
+    private const int MaxStoredBytes = Limits.ValueBytesMax - 1024;
+    private const int MaxRequestBytes = Limits.RequestBytesMax - (128 * 1024);
 
-    private const int DropTriesMax = 100;
+    private const int MaxDropTries = 100;
 
     /// <summary>
     /// The time after which the leader's server has received a report from every running application instance.
@@ -35,7 +35,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// The time to wait for application instances to validate a draft if the server might not know all instances yet.
     /// The wait is limited to three quarters of the caller's validation timeout.
     /// </summary>
-    private static readonly TimeSpan AnswersWithin = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RespondsWithin = TimeSpan.FromSeconds(3);
 
     /// <summary>The minimum wait for instances that have just started and have not reported yet.</summary>
     private static readonly TimeSpan NewOnesWithin = TimeSpan.FromSeconds(1);
@@ -46,26 +46,27 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// The time to wait for more instances to reject a draft after the first rejection, so that the error can name
     /// several instances.
     /// </summary>
-    private static readonly TimeSpan MoreRefusalsWithin = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MoreRejectionsWithin = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The age after which a stored draft of a rollout is considered abandoned and is deleted.</summary>
-    private static readonly TimeSpan CheckKeptMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxCheckKept = TimeSpan.FromMinutes(10);
 
     /// <summary>Validates changes and then starts or publishes their rollout.</summary>
     /// <param name="first">
     /// The label of the instances that receive the changes first, or <see langword="null"/> to publish them to all
     /// instances immediately.
     /// </param>
-    /// <param name="patience">
+    /// <param name="timeout">
     /// The time that instances have to validate the changes, or <see langword="null"/> to skip validation.
     /// </param>
     public async Task<StoredRelease> BeginAsync(
-        string prefix, IReadOnlyList<StoredChange> changes, string? first, TimeSpan? patience, CancellationToken cancellationToken)
+        string prefix, IReadOnlyList<StoredChange> changes, string? first, TimeSpan? timeout, CancellationToken cancellationToken)
     {
-        if (changes.Count > ChangesMax)
+        if (changes.Count > MaxChanges)
         {
-            throw Refusal.Of(ErrorCode.TooManyOperations,
-                $"The rollout has {changes.Count} changes, but at most {ChangesMax} can be applied atomically. Split the rollout, or combine settings into one JSON value.");
+            throw Rejection.Of(ErrorCode.TooManyOperations,
+                $"The rollout has {changes.Count} changes, but at most {MaxChanges} can be applied atomically. "
+                + $"Split the rollout, or combine settings into one JSON value.");
         }
         StoredRelease release = new()
         {
@@ -84,15 +85,16 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         string key = StoredRelease.KeyOf(folder, prefix);
         long revision = await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
-        if (patience is { } limit && !await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false))
-            throw Refusal.Of(ErrorCode.ReleaseNotChecked, $"No instance that can validate the settings under \"{prefix}\" is following them. Nothing was rolled out.");
+        if (timeout is { } limit && !await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false))
+            throw Rejection.Of(ErrorCode.ReleaseNotChecked,
+                $"No instance that can validate the settings under \"{prefix}\" is following them. Nothing was rolled out.");
         // Check for conflicting rollouts again, because validation takes seconds and another rollout might have started
         // in that time.
-        if (patience is not null)
+        if (timeout is not null)
             await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         return first is null
             ? await PublishAsync(key, release, revision, cancellationToken).ConfigureAwait(false)
-            : await PutOutAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
+            : await ActivateForLabelAsync(folder, release with { State = ReleaseState.Out }, revision, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -100,11 +102,11 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// </summary>
     /// <returns><see langword="false"/> if no instance is affected.</returns>
     /// <exception cref="ReleaseRefusedException">An instance rejected the changes.</exception>
-    public async Task<bool> TryAsync(string prefix, IReadOnlyList<StoredChange> changes, TimeSpan patience, CancellationToken cancellationToken)
+    public async Task<bool> TryAsync(string prefix, IReadOnlyList<StoredChange> changes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         StoredRelease draft = new() { Id = NewId(), Prefix = prefix, By = store.Name, At = time.GetUtcNow(), Changes = changes };
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
-        return await CheckAsync(folder, draft, patience, atLeast: TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+        return await CheckAsync(folder, draft, timeout, atLeast: TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Finds the rollout of a prefix.</summary>
@@ -161,7 +163,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         string folder = await FolderAsync(prefix, cancellationToken).ConfigureAwait(false);
         string key = StoredRelease.KeyOf(folder, prefix);
-        for (int tries = 0; tries < DropTriesMax; tries++)
+        for (int tries = 0; tries < MaxDropTries; tries++)
         {
             (StoredRelease release, long revision) = await GetAsync(prefix, id, cancellationToken).ConfigureAwait(false);
             if (release.State == ReleaseState.Dropped || (release.State == ReleaseState.Published && !isPublishedToo))
@@ -180,11 +182,14 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             }
             StoredRelease dropped = release with { State = ReleaseState.Dropped, Reason = reason ?? $"by {store.Name}" };
             IReadOnlyList<Check> checks =
-                [Check.ModifyRevision(key).Is(revision), .. restored.Select(change => Check.ModifyRevision(change.Key).Is(change.After is null ? 0 : revision))];
-            if (await store.ExecuteAsync(checks, [ToStep(key, dropped), .. restored.Select(change => change.ToRestore())], cancellationToken).ConfigureAwait(false) is not null)
+                [Check.ModifyRevision(key).Is(revision),
+                    .. restored.Select(change => Check.ModifyRevision(change.Key).Is(change.After is null ? 0 : revision))];
+            if (await store.ExecuteAsync(checks, [ToStep(key, dropped), .. restored.Select(change => change.ToRestore())],
+                cancellationToken).ConfigureAwait(false) is not null)
                 return (dropped, release.State == ReleaseState.Published ? [.. release.Changes.Except(restored).Select(change => change.Key)] : []);
         }
-        throw Refusal.Of(ErrorCode.ConditionFailed, $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
+        throw Rejection.Of(ErrorCode.ConditionFailed,
+            $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
     /// <summary>Waits until all targeted instances have applied the rollout and are healthy.</summary>
@@ -221,7 +226,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (release.State == ReleaseState.Published)
                 return reports.GatheredMs > reports.NextMs + 1000 && concerned.TrueForAll(instances => instances.Revision >= revision);
             concerned.RemoveAll(instances => !instances.Labels.Contains(release.First));
-            return reports.GatheredMs >= AnswersWithin.TotalMilliseconds && concerned.Count > 0
+            return reports.GatheredMs >= RespondsWithin.TotalMilliseconds && concerned.Count > 0
                 && concerned.TrueForAll(instances => instances.Releases.Any(one => one is { OnTrial: false, Problem: "" } && one.Id == release.Id));
         }
         // While the cluster is unavailable, it is unknown whether the instances have applied the rollout, so keep
@@ -237,14 +242,14 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private static Step ToStep(string key, StoredRelease release) => Step.Put(key, release.ToBytes(), "application/json");
 
     private static CoordinatorException WasDropped(StoredRelease release) =>
-        Refusal.Of(ErrorCode.ReleaseRefused, $"Rollout {release.Id} of the settings under \"{release.Prefix}\" was dropped: {release.Reason}");
+        Rejection.Of(ErrorCode.ReleaseRefused, $"Rollout {release.Id} of the settings under \"{release.Prefix}\" was dropped: {release.Reason}");
 
     private static void CheckSize(StoredRelease release)
     {
         int stored = release.ToBytes().Length;
-        if (stored > StoredBytesMax || stored + release.Changes.Sum(change => change.After?.ToBytes().Length ?? 0) > RequestBytesMax)
+        if (stored > MaxStoredBytes || stored + release.Changes.Sum(change => change.After?.ToBytes().Length ?? 0) > MaxRequestBytes)
         {
-            throw Refusal.Of(ErrorCode.RequestTooLarge,
+            throw Rejection.Of(ErrorCode.RequestTooLarge,
                 $"The rollout is too large ({stored} bytes, including the old and new value of each setting). Split it into smaller rollouts.");
         }
     }
@@ -253,25 +258,25 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     {
         int groups = await store.CountGroupsAsync(cancellationToken).ConfigureAwait(false);
         return ReleaseNames.FolderOf(prefix, groups)
-            ?? throw Refusal.Of(ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
+            ?? throw Rejection.Of(ErrorCode.SpansGroups, $"The prefix \"{prefix}\" spans several groups. Include the complete namespace and its trailing '/'.");
     }
 
     private async Task<(StoredRelease Release, long Revision)> GetAsync(string prefix, string? id, CancellationToken cancellationToken) =>
         await FindAsync(prefix, cancellationToken).ConfigureAwait(false) is { } found && (id is null || found.Release.Id == id)
             ? found
-            : throw Refusal.Of(ErrorCode.ReleaseNotFound, id is null
+            : throw Rejection.Of(ErrorCode.ReleaseNotFound, id is null
                 ? $"No rollout exists for the settings under \"{prefix}\"."
                 : $"Rollout {id} of the settings under \"{prefix}\" no longer exists. A later rollout has replaced it.");
 
     /// <summary>Activates the rollout for the application instances that have the rollout's target label.</summary>
-    private async Task<StoredRelease> PutOutAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
+    private async Task<StoredRelease> ActivateForLabelAsync(string folder, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         string key = StoredRelease.KeyOf(folder, release.Prefix);
         if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, release)], cancellationToken).ConfigureAwait(false) is null)
         {
             throw await FindChangedAsync(release, cancellationToken).ConfigureAwait(false) is { Count: > 0 } changed
-                ? Refusal.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
-                : Refusal.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{release.Prefix}\".");
+                ? Rejection.Of(ErrorCode.ConditionFailed, $"Another writer changed {string.Join(", ", changed)} in the meantime. Nothing was rolled out.")
+                : Rejection.Of(ErrorCode.ReleaseInProgress, $"Another caller has just rolled out settings under \"{release.Prefix}\".");
         }
         try
         {
@@ -315,15 +320,16 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 revision = entry.ModifyRevision;
             if (StoredRelease.Read(entry) is not { } other || other.Id == release.Id)
                 continue;
-            if (other.State == ReleaseState.Checking && time.GetUtcNow() - other.At > CheckKeptMax)
+            if (other.State == ReleaseState.Checking && time.GetUtcNow() - other.At > MaxCheckKept)
                 await store.ExecuteAsync([], [Step.Delete(entry.Key)], cancellationToken).ConfigureAwait(false);
             if (other.State != ReleaseState.Out)
                 continue;
             string? common = other.Changes.Select(change => change.Key).Intersect(release.Changes.Select(change => change.Key)).FirstOrDefault();
             if (isOwn || common is not null)
             {
-                throw Refusal.Of(ErrorCode.ReleaseInProgress,
-                    $"A rollout under \"{other.Prefix}\"{(common is null ? "" : $", which includes {common},")} by {other.By} is in progress for instances with the label \"{other.First}\". Publish or drop it first.");
+                throw Rejection.Of(ErrorCode.ReleaseInProgress,
+                    $"A rollout under \"{other.Prefix}\"{(common is null ? "" : $", which includes {common},")} by {other.By} "
+                    + $"is in progress for instances with the label \"{other.First}\". Publish or drop it first.");
             }
         }
         return revision;
@@ -349,27 +355,30 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private async Task<StoredRelease> PublishAsync(string key, StoredRelease release, long revision, CancellationToken cancellationToken)
     {
         StoredRelease published = release with { State = ReleaseState.Published };
-        if (await store.ExecuteAsync(ChecksOf(key, release, revision), [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken).ConfigureAwait(false) is not null)
+        if (await store.ExecuteAsync(ChecksOf(key, release, revision),
+            [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken).ConfigureAwait(false) is not null)
             return published;
-        if (await FindAsync(release.Prefix, cancellationToken).ConfigureAwait(false) is { } now && now.Release.Id == release.Id && now.Release.State != release.State)
+        if (await FindAsync(release.Prefix, cancellationToken).ConfigureAwait(false) is { } now
+            && now.Release.Id == release.Id && now.Release.State != release.State)
             return now.Release.State == ReleaseState.Published ? now.Release : throw WasDropped(now.Release);
         IReadOnlyList<string> changed = await FindChangedAsync(release, cancellationToken).ConfigureAwait(false);
-        throw Refusal.Of(ErrorCode.ConditionFailed, changed.Count == 0
+        throw Rejection.Of(ErrorCode.ConditionFailed, changed.Count == 0
             ? $"Another caller has just rolled out settings under \"{release.Prefix}\"."
-            : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. Drop the rollout and create a new one.");
+            : $"Another writer changed {string.Join(", ", changed)} after the rollout was created, and publishing would overwrite that change. "
+                + $"Drop the rollout and create a new one.");
     }
 
     /// <summary>Sends a draft of a rollout to the affected application instances for validation.</summary>
     /// <returns><see langword="false"/> if no instance is affected.</returns>
-    private async Task<bool> CheckAsync(string folder, StoredRelease draft, TimeSpan patience, TimeSpan atLeast, CancellationToken cancellationToken)
+    private async Task<bool> CheckAsync(string folder, StoredRelease draft, TimeSpan timeout, TimeSpan atLeast, CancellationToken cancellationToken)
     {
         // Do not write a draft if no instance can respond to it.
         InstanceReports known = await store.FindInstancesAsync(new FindInstances { Prefix = draft.Prefix }, cancellationToken).ConfigureAwait(false);
         if (atLeast == TimeSpan.Zero && known.GatheredMs >= AllKnownAfter.TotalMilliseconds && !known.Summaries.Any(draft.Concerns))
             return false;
-        if (draft.ToBytes().Length > StoredBytesMax)
+        if (draft.ToBytes().Length > MaxStoredBytes)
         {
-            throw Refusal.Of(ErrorCode.ReleaseNotChecked,
+            throw Rejection.Of(ErrorCode.ReleaseNotChecked,
                 "The change is too large to send to the affected instances for validation. Nothing was rolled out. Split it into smaller changes.");
         }
         long began = time.GetTimestamp();
@@ -379,7 +388,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             await store.ExecuteAsync([], [ToStep(key, draft)], cancellationToken).ConfigureAwait(false);
             try
             {
-                if (await WaitForAnswersAsync(draft, patience, began, atLeast, cancellationToken).ConfigureAwait(false) is { } isAnyone)
+                if (await WaitForResponsesAsync(draft, timeout, began, atLeast, cancellationToken).ConfigureAwait(false) is { } isAnyone)
                     return isAnyone;
             }
             finally
@@ -395,12 +404,12 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// Whether any instance is affected, or <see langword="null"/> if the leader changed. The new leader does not have
     /// the responses, so the draft must be sent again.
     /// </returns>
-    private async Task<bool?> WaitForAnswersAsync(
-        StoredRelease draft, TimeSpan patience, long began, TimeSpan atLeast, CancellationToken cancellationToken)
+    private async Task<bool?> WaitForResponsesAsync(
+        StoredRelease draft, TimeSpan timeout, long began, TimeSpan atLeast, CancellationToken cancellationToken)
     {
         long asked = time.GetTimestamp();
-        TimeSpan answersWithin = patience * 0.75 < AnswersWithin ? patience * 0.75 : AnswersWithin;
-        long? refusedAt = null;
+        TimeSpan respondsWithin = timeout * 0.75 < RespondsWithin ? timeout * 0.75 : RespondsWithin;
+        long? rejectedAt = null;
         while (true)
         {
             long looked = time.GetTimestamp();
@@ -408,20 +417,21 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             InstanceReports reports = await store
                 .FindInstancesAsync(new FindInstances { Prefix = draft.Prefix, Check = draft.Id }, cancellationToken).ConfigureAwait(false);
             List<InstanceSummary> concerned = [.. reports.Summaries.Where(draft.Concerns)];
-            List<InstanceSummary> refusing = [.. concerned.Where(instances => instances.Checked is { Problem.Length: > 0 })];
-            List<InstanceSummary> silent = [.. concerned.Where(instances => instances.Checked is null)];
-            if (refusing.Count > 0)
-                refusedAt ??= time.GetTimestamp();
-            if (refusedAt is { } since && (silent.Count == 0 || time.GetElapsedTime(since) > MoreRefusalsWithin))
-                throw new ReleaseRefusedException([.. refusing.Select(instances => new ReleaseRefusal(instances.Checked.Problem, instances.Count, [.. instances.Names]))]);
+            List<InstanceSummary> rejecting = [.. concerned.Where(instances => instances.Checked is { Problem.Length: > 0 })];
+            List<InstanceSummary> unresponsive = [.. concerned.Where(instances => instances.Checked is null)];
+            if (rejecting.Count > 0)
+                rejectedAt ??= time.GetTimestamp();
+            if (rejectedAt is { } since && (unresponsive.Count == 0 || time.GetElapsedTime(since) > MoreRejectionsWithin))
+                throw new ReleaseRefusedException(
+                    [.. rejecting.Select(instances => new ReleaseRefusal(instances.Checked.Problem, instances.Count, [.. instances.Names]))]);
             if (reports.GatheredMs + LookInterval.TotalMilliseconds < passed.TotalMilliseconds)
                 return null;
-            if (silent.Count == 0 && passed >= (reports.GatheredMs >= AllKnownAfter.TotalMilliseconds ? atLeast : answersWithin))
+            if (unresponsive.Count == 0 && passed >= (reports.GatheredMs >= AllKnownAfter.TotalMilliseconds ? atLeast : respondsWithin))
                 return concerned.Count > 0;
-            if (silent.Count > 0 && time.GetElapsedTime(began) > patience)
+            if (unresponsive.Count > 0 && time.GetElapsedTime(began) > timeout)
             {
-                throw Refusal.Of(ErrorCode.ReleaseNotChecked,
-                    $"{silent.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances did not validate the change within {patience.TotalSeconds:0.#} s, " + $"including {string.Join(", ", silent.SelectMany(instances => instances.Names).Take(5))}. Nothing was rolled out. To skip validation, use coordctl config release --unchecked.");
+                throw Rejection.Of(ErrorCode.ReleaseNotChecked,
+                    $"{unresponsive.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances did not validate the change within {timeout.TotalSeconds:0.#} s, " + $"including {string.Join(", ", unresponsive.SelectMany(instances => instances.Names).Take(5))}. Nothing was rolled out. To skip validation, use coordctl config release --unchecked.");
             }
             await PauseAsync(looked, cancellationToken).ConfigureAwait(false);
         }
@@ -432,7 +442,7 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     /// </summary>
     private async Task ForgetAsync(string key)
     {
-        using CancellationTokenSource limit = new(AnswersWithin, time);
+        using CancellationTokenSource limit = new(RespondsWithin, time);
         try
         {
             await store.ExecuteAsync([], [Step.Delete(key)], limit.Token).ConfigureAwait(false);

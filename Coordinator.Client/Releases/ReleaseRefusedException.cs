@@ -8,7 +8,7 @@ namespace Coordinator.Client;
 /// <param name="refusals">The validation errors and the instances that reported them.</param>
 public sealed class ReleaseRefusedException(IReadOnlyList<ReleaseRefusal> refusals) : CoordinatorException(
     ErrorCode.ReleaseRefused,
-    $"Nothing was rolled out. {string.Join(' ', refusals.Select(refusal => refusal.ToString()))}")
+    $"Nothing was rolled out. {string.Join(' ', refusals.Select(rejection => rejection.ToString()))}")
 {
     /// <summary>Gets the validation errors and the instances that reported them.</summary>
     public IReadOnlyList<ReleaseRefusal> Refusals { get; } = refusals;

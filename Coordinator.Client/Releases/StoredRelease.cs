@@ -111,7 +111,7 @@ internal sealed record StoredChange(string Key, long Revision, StoredValue? Befo
     /// <exception cref="CoordinatorException">The key is bound to a session.</exception>
     public static StoredChange Of(string key, ConfigEntry? present, StoredValue? after) => present?.SessionId is null
         ? new StoredChange(key, present?.ModifyRevision ?? 0, present is null ? null : StoredValue.Of(present.ContentType, present.Value.Span), after)
-        : throw Refusal.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
+        : throw Rejection.Of(ErrorCode.InvalidRequest, $"{key} cannot be part of a rollout because it is bound to the session of the client that wrote it.");
 
     public Step ToStep() => ToStep(After);
 

@@ -85,9 +85,9 @@ public class CoordinatorSessions
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(sessionId);
         Keys.CheckGroup(group);
         Query query = new() { GetSession = new GetSession { SessionId = sessionId } };
-        QueryAnswer answer = await _groups
+        QueryAnswer response = await _groups
             .ReadAsync(query, Scope.OfGroup(group), cancellationToken, ErrorCode.SessionNotFound).ConfigureAwait(false);
-        return answer.Sessions.Count == 0 ? null : SessionDescription.Of(answer.Sessions[0], group ?? 0);
+        return response.Sessions.Count == 0 ? null : SessionDescription.Of(response.Sessions[0], group ?? 0);
     }
 
     private async IAsyncEnumerable<SessionDescription> ListInOrderAsync(

@@ -52,7 +52,8 @@ internal static partial class DurationText
         if (Number("minutes") >= 60 || Number("seconds") >= 60 || (clock.Groups["days"].Success && Number("hours") >= 24))
             return null;
         return Sum(
-            [Number("days") * TimeSpan.TicksPerDay, Number("hours") * TimeSpan.TicksPerHour, Number("minutes") * TimeSpan.TicksPerMinute, Number("seconds") * TimeSpan.TicksPerSecond]);
+            [Number("days") * TimeSpan.TicksPerDay, Number("hours") * TimeSpan.TicksPerHour,
+                Number("minutes") * TimeSpan.TicksPerMinute, Number("seconds") * TimeSpan.TicksPerSecond]);
     }
 
     private static TimeSpan? OfParts(Match parts)
@@ -71,9 +72,11 @@ internal static partial class DurationText
     private static TimeSpan? Sum(IEnumerable<double> ticks) =>
         ticks.Sum() is var sum && sum <= Max.Ticks ? TimeSpan.FromTicks((long)Math.Round(sum)) : null;
 
-    [GeneratedRegex(@"^((?<days>\d+)(\.(?=\d+:)|:(?=\d+:\d+:)))?(?<hours>\d+):(?<minutes>\d{1,2})(:(?<seconds>\d{1,2}(\.\d+)?))?$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^((?<days>\d+)(\.(?=\d+:)|:(?=\d+:\d+:)))?(?<hours>\d+):(?<minutes>\d{1,2})(:(?<seconds>\d{1,2}(\.\d+)?))?$",
+        RegexOptions.ExplicitCapture)]
     private static partial Regex Clock();
 
-    [GeneratedRegex(@"^((?<number>\d+(\.\d*)?|\.\d+)\s*(?<unit>[a-z]+)\s*)+$", RegexOptions.ExplicitCapture | RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(@"^((?<number>\d+(\.\d*)?|\.\d+)\s*(?<unit>[a-z]+)\s*)+$",
+        RegexOptions.ExplicitCapture | RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex WithUnits();
 }

@@ -49,12 +49,13 @@ internal sealed class SettingReader(IConfigurationSection section)
     {
         if (OptionalText(key) is null)
             return null;
-        string path = SettingText.ResolvePath(section[key]!, out string? asItStands);
-        if (asItStands is null)
+        string path = SettingText.ResolvePath(section[key]!, out string? literalPath);
+        if (literalPath is null)
             return path;
         _notes.Add(
-            $"{section.Path}:{key} now resolves to {path}, but the server keeps using \"{SettingText.Printable(asItStands)}\", which an earlier start created. To switch, stop the server and move it to the new path.");
-        return asItStands;
+            $"{section.Path}:{key} now resolves to {path}, but the server keeps using \"{SettingText.Printable(literalPath)}\", "
+            + $"which an earlier start created. To switch, stop the server and move it to the new path.");
+        return literalPath;
     }
 
     /// <summary>

@@ -19,15 +19,15 @@ internal static class SettingText
 
     /// <summary>Resolves a setting to an absolute path.</summary>
     /// <param name="text">The path, which can be relative to the current directory.</param>
-    /// <param name="asItStands">
+    /// <param name="literalPath">
     /// The literal, unnormalized path if it exists, because earlier versions did not normalize paths. Otherwise,
     /// <see langword="null"/>.
     /// </param>
-    public static string ResolvePath(string text, out string? asItStands)
+    public static string ResolvePath(string text, out string? literalPath)
     {
         string path = Path.GetFullPath(WithHome(Clean(text)));
         string literal = Path.GetFullPath(text);
-        asItStands = literal != path && (File.Exists(literal) || HasFiles(literal)) ? literal : null;
+        literalPath = literal != path && (File.Exists(literal) || HasFiles(literal)) ? literal : null;
         return path;
     }
 

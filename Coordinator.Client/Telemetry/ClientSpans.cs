@@ -36,9 +36,9 @@ internal static class ClientSpans
         // A rejection is a normal response. Only a request that the cluster could not complete sets the error status.
         (string? error, string? failure) = completion switch
         {
-            Completion.Answered { Answer.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
-            Completion.Read { Answer.Error: not ErrorCode.Ok } read => (Enum.GetName(read.Answer.Error), null),
-            Completion.Refused refused => (Enum.GetName(refused.Code), null),
+            Completion.Responded { Response.Result: { Error: not ErrorCode.Ok } result } => (Enum.GetName(result.Error), null),
+            Completion.Read { Response.Error: not ErrorCode.Ok } read => (Enum.GetName(read.Response.Error), null),
+            Completion.Rejected rejected => (Enum.GetName(rejected.Code), null),
             Completion.TimedOut timedOut => ("Timeout", timedOut.Message),
             Completion.OutcomeUnknown unknown => (nameof(ErrorCode.OutcomeUnknown), unknown.Message),
             null => (nameof(ErrorCode.Internal), "The client has stopped."),

@@ -71,7 +71,7 @@ internal sealed class GroupCatalogueGrain(
 
     // The number of the only group whose catalog grain registers a reminder. That reminder activates the peers of all
     // groups, as a fallback in case no silo is supervising them.
-    private const int Reminded = 0;
+    private const int ReminderGroup = 0;
 
     /// <summary>The reminder period, which is the minimum that Orleans allows.</summary>
     private static readonly TimeSpan Period = TimeSpan.FromMinutes(1);
@@ -83,14 +83,14 @@ internal sealed class GroupCatalogueGrain(
             state.State.Description = description;
             await state.WriteStateAsync();
         }
-        if (this.GetPrimaryKeyLong() == Reminded)
+        if (this.GetPrimaryKeyLong() == ReminderGroup)
             await RemindAsync();
     }
 
     public Task<byte[]?> GetAsync() => Task.FromResult(state.State.Description);
 
     public Task ReceiveReminder(string reminderName, TickStatus status) => Parallel.ForEachAsync(
-        silo.RemotePeers.FindInactive([])!, new ParallelOptions { MaxDegreeOfParallelism = OrleansGroups.LoadsMax },
+        silo.RemotePeers.FindInactive([])!, new ParallelOptions { MaxDegreeOfParallelism = OrleansGroups.MaxLoads },
         async (peer, cancelled) => await silo.BeginAsync(peer, cancelled));
 
     private async Task RemindAsync()

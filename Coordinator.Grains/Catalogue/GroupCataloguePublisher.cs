@@ -13,7 +13,7 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    private readonly (GroupMembership?, int)[] _told = new (GroupMembership?, int)[silo.Groups.Count];
+    private readonly (GroupMembership?, int)[] _reported = new (GroupMembership?, int)[silo.Groups.Count];
 
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -22,7 +22,7 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
             try
             {
                 foreach (OrleansGroup group in silo.Groups)
-                    await TellAsync(group, stopping);
+                    await ReportAsync(group, stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
@@ -36,11 +36,11 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
         }
     }
 
-    private async Task TellAsync(OrleansGroup group, CancellationToken stopping)
+    private async Task ReportAsync(OrleansGroup group, CancellationToken stopping)
     {
-        if (group.Gateway.Leader()?.Status is not { } leader || _told[group.Group] == (leader.Membership, leader.FeatureLevel))
+        if (group.Gateway.Leader()?.Status is not { } leader || _reported[group.Group] == (leader.Membership, leader.FeatureLevel))
             return;
         await silo.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);
-        _told[group.Group] = (leader.Membership, leader.FeatureLevel);
+        _reported[group.Group] = (leader.Membership, leader.FeatureLevel);
     }
 }

@@ -39,7 +39,7 @@ internal sealed class DatabaseStorageLocation(
     }
 
     public Task PrepareAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken) =>
-        PeerActivation.PrepareAsync(key, storageId, database, silo.Witness, cancellationToken);
+        PeerActivation.PrepareAsync(key, storageId, database, silo.DurabilityMarker, cancellationToken);
 
     public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
         silo.TakePartAsync(location, database, add, cancellationToken);

@@ -19,8 +19,8 @@ namespace Coordinator.Grains;
 internal sealed class PeerDatabases(
     OrleansGroupOptions options, PeerStorageLocations locations, TimeProvider time, ILoggerFactory logs, ILogger log) : IAsyncDisposable
 {
-    private static readonly TimeSpan RetryMin = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan RetryMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MaxRetry = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _stopping = new();
@@ -52,7 +52,7 @@ internal sealed class PeerDatabases(
     /// <exception cref="CorruptRowException">The peer's row is corrupt.</exception>
     public async Task<Guid?> StorageIdAsync(PeerKey key, PeerDatabase database, CancellationToken cancellationToken)
     {
-        ExponentialBackoff backoff = new(RetryMin, RetryMax);
+        ExponentialBackoff backoff = new(MinRetry, MaxRetry);
         while (true)
         {
             try
@@ -91,7 +91,7 @@ internal sealed class PeerDatabases(
             known.Select(health => health.CheckedAt).DefaultIfEmpty().Min(),
             found.All(one => one.Health is { Available: true }),
             [.. found.SelectMany(one => (one.Health?.Refusals ?? [])
-                .Select(refusal => locations.IsShared ? refusal : $"database {one.Name}: {refusal}"))],
+                .Select(rejection => locations.IsShared ? rejection : $"database {one.Name}: {rejection}"))],
             known.Max(health => health.OldestSnapshotAge),
             known.Any(health => health.SnapshotAlarm))
         {
@@ -123,7 +123,7 @@ internal sealed class PeerDatabases(
             DataSource = locations.IsShared ? options.DataSource : null,
             OpenTimeout = TimeSpan.FromSeconds(2),
         };
-        ExponentialBackoff backoff = new(RetryMin, RetryMax);
+        ExponentialBackoff backoff = new(MinRetry, MaxRetry);
         while (true)
         {
             try

@@ -8,13 +8,13 @@ namespace Coordinator.Grains;
 /// </remarks>
 /// <param name="askOthers">Queries which cluster each other silo has found.</param>
 internal sealed class OneCluster(
-    Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice, TimeProvider time)
+    Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapNotice notice, TimeProvider time)
 {
     /// <summary>
     /// The maximum time to wait for a silo with a lower address to bootstrap the cluster. After that, this silo
     /// proceeds, because the other silo may be unable to.
     /// </summary>
-    private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(20);
 
     private long? _startedAt;
     private Guid? _seen;
@@ -24,9 +24,9 @@ internal sealed class OneCluster(
     /// the caller must read the databases again.
     /// </summary>
     /// <exception cref="GroupStartException">Another silo runs a cluster that is not in these databases.</exception>
-    public async Task<bool> MayFoundAsync(CancellationToken cancellationToken)
+    public async Task<bool> CanBootstrapAsync(CancellationToken cancellationToken)
     {
-        IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
+        IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
         if (others.FirstOrDefault(other => other.ClusterId is not null) is { ClusterId: { } running } runs)
         {
             // Fail only when the other silo's cluster is seen for the second time. The first time, that cluster may
@@ -34,19 +34,20 @@ internal sealed class OneCluster(
             if (_seen == running)
             {
                 throw new GroupStartException(
-                    $"Silo {runs.Silo} runs cluster {running}, but this silo's database is empty. All silos must use the same database. Correct the connection string.");
+                    $"Silo {runs.Silo} runs cluster {running}, but this silo's database is empty. All silos must use the same database. "
+                    + $"Correct the connection string.");
             }
             _seen = running;
             return false;
         }
-        if (others.FirstOrDefault(other => !other.Answers) is { Silo: { } silent })
-            return Wait($"The database is empty, and silo {silent}, which may already run the cluster, is not responding.");
+        if (others.FirstOrDefault(other => !other.Responses) is { Silo: { } unresponsive })
+            return Wait($"The database is empty, and silo {unresponsive}, which may already run the cluster, is not responding.");
         // Wait for silos with lower addresses. Otherwise, silos that start together with separate empty databases would
         // each bootstrap a cluster.
         _startedAt ??= time.GetTimestamp();
-        if (others.FirstOrDefault(other => other.IsBefore) is { Silo: { } first } && time.GetElapsedTime(_startedAt.Value) < TurnMax)
+        if (others.FirstOrDefault(other => other.IsBefore) is { Silo: { } first } && time.GetElapsedTime(_startedAt.Value) < MaxTurn)
             return Wait($"Waiting for silo {first} to bootstrap the cluster.");
-        notice.Tell(null);
+        notice.Report(null);
         return true;
     }
 
@@ -56,20 +57,22 @@ internal sealed class OneCluster(
     /// </exception>
     public async Task CheckAsync(Guid own, CancellationToken cancellationToken)
     {
-        foreach (FoundElsewhere other in await askOthers(cancellationToken))
+        foreach (RemoteClusterReport other in await askOthers(cancellationToken))
         {
             if (other.ClusterId is { } running && running != own)
             {
                 throw new GroupStartException(
-                    $"Silo {other.Silo} runs cluster {running}, but this silo's database contains cluster {own}. All silos must use the same database. Correct the connection string of the misconfigured silo. If the other cluster is obsolete, stop its silos first.");
+                    $"Silo {other.Silo} runs cluster {running}, but this silo's database contains cluster {own}. "
+                    + $"All silos must use the same database. Correct the connection string of the misconfigured silo. "
+                    + $"If the other cluster is obsolete, stop its silos first.");
             }
         }
-        notice.Tell(null);
+        notice.Report(null);
     }
 
     private bool Wait(string why)
     {
-        notice.Tell(why);
+        notice.Report(why);
         return false;
     }
 }

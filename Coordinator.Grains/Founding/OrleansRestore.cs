@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 /// <param name="askOthers">Queries which cluster each other silo has found in its databases.</param>
 internal sealed class OrleansRestore(
-    ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice)
+    ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapNotice notice)
 {
     private bool _isOfThisStart;
 
@@ -45,7 +45,7 @@ internal sealed class OrleansRestore(
         string? waits = Order is not null ? await WaitsForOthersAsync(cluster, with, lacking, cancellationToken)
             : cluster.Restore is not null && lacking.Count > 0 ? RestoreAgreement.Lacking(cluster, lacking)
             : null;
-        notice.Tell(waits);
+        notice.Report(waits);
         return waits is null;
     }
 
@@ -62,12 +62,13 @@ internal sealed class OrleansRestore(
         // A group has already had a leader, so some silo has run this cluster. Query the other silos. If one of them is
         // still running the cluster, the restore belongs to the current start.
         var clusterId = new Guid(cluster.ClusterId.Span);
-        IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
+        IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
         _isOfThisStart = others.Any(other => other.ClusterId == clusterId);
         if (_isOfThisStart)
             return null;
-        return others.Where(other => !other.Answers).Select(other => other.Silo).FirstOrDefault() is { } silent
-            ? $"Cluster {clusterId} was already restored from these files, and silo {silent}, which may be running it, is not responding. If no silo is running, start this one without --restore."
+        return others.Where(other => !other.Responses).Select(other => other.Silo).FirstOrDefault() is { } unresponsive
+            ? $"Cluster {clusterId} was already restored from these files, and silo {unresponsive}, which may be running it, is not responding. "
+                + $"If no silo is running, start this one without --restore."
             : throw new GroupStartException(
                 $"An earlier start already restored cluster {clusterId} from these files, and no other silo is running it. Start without --restore.");
     }

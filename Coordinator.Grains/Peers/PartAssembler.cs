@@ -6,7 +6,7 @@ internal sealed class PartAssembler
 {
     public const int PartBytes = 256 * 1024;
 
-    private const int PartsMax = 16_384;
+    private const int MaxParts = 16_384;
 
     private readonly Dictionary<long, Message> _messages = [];
     private long _received;
@@ -18,7 +18,7 @@ internal sealed class PartAssembler
     /// <exception cref="ArgumentException">The part number, part count or size is invalid.</exception>
     public byte[]? Add(long sender, long number, int part, int parts, byte[] bytes)
     {
-        if (parts is < 1 or > PartsMax || part < 0 || part >= parts || bytes.Length > PartBytes)
+        if (parts is < 1 or > MaxParts || part < 0 || part >= parts || bytes.Length > PartBytes)
             throw new ArgumentException($"Part {part} of {parts} with {bytes.Length} bytes is not valid.", nameof(part));
         if (!_messages.TryGetValue(sender, out Message? message) || message.Number < number)
             _messages[sender] = message = new Message(number, new byte[parts][], _received);

@@ -21,17 +21,17 @@ internal sealed partial class PeerSupervisor(
     /// The time for which only one designated silo tries to activate an inactive peer. Each peer has its own designated
     /// silo. After this time, every silo tries to activate the peer.
     /// </summary>
-    private static readonly TimeSpan AnybodysTurn = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan DesignatedSiloTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// The time after which a silo that has not responded is checked for liveness. A normal response is much faster.
     /// </summary>
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(300);
 
-    private readonly SemaphoreSlim _beginning = new(OrleansGroups.LoadsMax);
+    private readonly SemaphoreSlim _beginning = new(OrleansGroups.MaxLoads);
     private readonly Dictionary<PeerKey, Task> _begun = [];
     private readonly Dictionary<SiloAddress, Task> _asked = [];
-    private Dictionary<PeerKey, long> _nowhereSince = [];
+    private Dictionary<PeerKey, long> _inactiveSince = [];
 
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -42,7 +42,7 @@ internal sealed partial class PeerSupervisor(
             try
             {
                 if (mayBeDead)
-                    await Task.WhenAll(OthersOf(Live()).Select(other => BuryAsync(other, stopping)));
+                    await Task.WhenAll(OthersOf(Live()).Select(other => DeclareDeadIfGoneAsync(other, stopping)));
                 Look(stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
@@ -85,14 +85,14 @@ internal sealed partial class PeerSupervisor(
 
     private async Task AskAsync(SiloAddress other, CancellationToken stopping)
     {
-        SiloFacts? told = null;
+        SiloFacts? reported = null;
         try
         {
-            Task<byte[]> answer = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
-            await Task.WhenAny(answer, Task.Delay(AnswerMax, silo.Time, stopping));
-            if (!answer.IsCompletedSuccessfully)
-                await BuryAsync(other, stopping);
-            told = SiloFacts.Parser.ParseFrom(await answer.WaitAsync(stopping));
+            Task<byte[]> response = others.AskAsync(other, silo.RemotePeers.VersionOf(other));
+            await Task.WhenAny(response, Task.Delay(MaxResponse, silo.Time, stopping));
+            if (!response.IsCompletedSuccessfully)
+                await DeclareDeadIfGoneAsync(other, stopping);
+            reported = SiloFacts.Parser.ParseFrom(await response.WaitAsync(stopping));
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -102,14 +102,14 @@ internal sealed partial class PeerSupervisor(
         {
             OrleansLog.SiloNotReached(log, other.ToString(), e.Message);
         }
-        silo.RemotePeers.Update(other, told);
+        silo.RemotePeers.Update(other, reported);
     }
 
     /// <summary>
     /// Declares a silo dead as soon as its process is known to be gone. Otherwise, failure detection would take seconds
     /// of missed probes, and requests to that silo would wait as long.
     /// </summary>
-    private async Task BuryAsync(SiloAddress other, CancellationToken stopping)
+    private async Task DeclareDeadIfGoneAsync(SiloAddress other, CancellationToken stopping)
     {
         if (!await SiloEndpoint.IsDesertedAsync(other.Endpoint, stopping))
             return;
@@ -127,11 +127,11 @@ internal sealed partial class PeerSupervisor(
         if (own < 0)
             return;
         long now = silo.Time.GetTimestamp();
-        _nowhereSince = nowhere.ToDictionary(key => key, key => _nowhereSince.GetValueOrDefault(key, now));
-        foreach ((PeerKey key, long since) in _nowhereSince)
+        _inactiveSince = nowhere.ToDictionary(key => key, key => _inactiveSince.GetValueOrDefault(key, now));
+        foreach ((PeerKey key, long since) in _inactiveSince)
         {
             bool isOwnTurn = (key.Group + key.Peer.Value) % live.Length == own;
-            if (!_begun.ContainsKey(key) && (isOwnTurn || silo.Time.GetElapsedTime(since, now) > AnybodysTurn))
+            if (!_begun.ContainsKey(key) && (isOwnTurn || silo.Time.GetElapsedTime(since, now) > DesignatedSiloTimeout))
                 _begun[key] = BeginAsync(key, stopping);
         }
     }

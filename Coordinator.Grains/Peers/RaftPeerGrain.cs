@@ -86,9 +86,9 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
         try
         {
             // Run outside the grain's scheduler, because many requests can wait here concurrently.
-            ForwardedAnswer answer = await silo.Forwarded.ServeAsync(
-                parsed.Number, () => Task.Run(() => _group!.Gateway.AnswerForwardedAsync(parsed, token), token));
-            return answer.ToByteArray();
+            ForwardedAnswer response = await silo.Forwarded.ServeAsync(
+                parsed.Number, () => Task.Run(() => _group!.Gateway.RespondToForwardedAsync(parsed, token), token));
+            return response.ToByteArray();
         }
         catch (OperationCanceledException) when (_moving.IsCancellationRequested)
         {

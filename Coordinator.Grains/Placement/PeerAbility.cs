@@ -30,19 +30,19 @@ internal enum PeerAbility
 internal static class PeerAbilities
 {
     /// <summary>Returns the silo's ability to run the peer.</summary>
-    /// <param name="told">
+    /// <param name="reported">
     /// The silo's report, or <see langword="null"/> if the silo is not known to belong to this cluster.
     /// </param>
     /// <param name="database">The peer's database, named as in <see cref="SiloFacts.Unreached"/>.</param>
     /// <param name="level">The group's feature level.</param>
-    public static PeerAbility Of(SiloFacts? told, PeerKey peer, string database, int level)
+    public static PeerAbility Of(SiloFacts? reported, PeerKey peer, string database, int level)
     {
-        if (told is null)
+        if (reported is null)
             return PeerAbility.OtherCluster;
-        if (!UpgradeReadiness.Applies(told.SupportedLevel, level))
+        if (!UpgradeReadiness.Applies(reported.SupportedLevel, level))
             return PeerAbility.EarlierProgram;
-        if (told.Unreached.Contains(database))
+        if (reported.Unreached.Contains(database))
             return PeerAbility.NoDatabase;
-        return told.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)) ? PeerAbility.Tombstone : PeerAbility.Able;
+        return reported.Avoid.Contains(PeerStorageLocations.KeyOf(peer.Group, peer.Peer)) ? PeerAbility.Tombstone : PeerAbility.Able;
     }
 }

@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
-    private const int MovesMax = 16;
+    private const int MaxMoves = 16;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
@@ -42,10 +42,10 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
     {
         // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
         // peers to them.
-        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.CanRunNoLess(host.Silo))];
+        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.IsAtLeastAsCapable(host.Silo))];
         IReadOnlyList<PeerMove<SiloAddress>> moves = PeerPlacementPolicy.Moves(
             silo.Address, hosts, ActivePeers(),
-            peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MovesMax);
+            peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves);
         if (moves.Count == 0)
         {
             _unevenSince = 0;

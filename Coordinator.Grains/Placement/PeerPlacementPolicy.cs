@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// </remarks>
 internal static class PeerPlacementPolicy
 {
-    private const int DifferenceMin = 2;
+    private const int MinDifference = 2;
 
     /// <summary>Chooses the silo for a peer.</summary>
     /// <param name="hosts">The live silos that can run peers, in the same order on every silo.</param>
@@ -85,7 +85,7 @@ internal static class PeerPlacementPolicy
             ZonedSilo<T> least = hosts.MinBy(host => totals[host.Silo])!;
             // Stop when this silo is down to the average number of peers, because other overloaded silos will also move
             // peers to the same targets.
-            if (totals[own] <= totals.Values.Sum() / hosts.Count || totals[own] - totals[least.Silo] < DifferenceMin
+            if (totals[own] <= totals.Values.Sum() / hosts.Count || totals[own] - totals[least.Silo] < MinDifference
                 || groups.Where(group => IsAsGood(group, least)).MinBy(group => leads(group.Of(own)[0])) is not { } next)
             {
                 break;

@@ -19,23 +19,23 @@ public static class MembershipSettings
     private const int MissedProbes = 3;
     private const int Votes = 2;
     private const string ConnectionCheck = "EnableConnectionLivenessCheck";
-    private const string ProbeTimeoutMin = "MinProbeTimeout";
-    private const string ProbeTimeoutMax = "MaxProbeTimeout";
+    private const string MinProbeTimeout = "MinProbeTimeout";
+    private const string MaxProbeTimeout = "MaxProbeTimeout";
     private static readonly TimeSpan Probe = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Response = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(5);
 
     // Seven missed heartbeats at 5 s each allow 35 s. The limit must exceed 30 s, which is the heartbeat interval of
     // the first Coordinator version. A silo that is considered stale is not notified of new silos.
-    private const int MissedSignsOfLife = 7;
+    private const int MissedAliveLimit = 7;
 
     /// <summary>The interval at which a silo writes its IAmAlive heartbeat to the membership table.</summary>
-    internal static readonly TimeSpan SignOfLife = TimeSpan.FromSeconds(5);
+    internal static readonly TimeSpan AliveInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The time without a heartbeat after which a silo's vote is no longer required to declare another silo dead.
     /// </summary>
-    internal static readonly TimeSpan SilenceMax = MissedSignsOfLife * SignOfLife;
+    internal static readonly TimeSpan MaxSilence = MissedAliveLimit * AliveInterval;
 
     /// <summary>
     /// Configures Orleans membership for fast failure detection. Call this method after configuring clustering.
@@ -56,16 +56,16 @@ public static class MembershipSettings
             options.ProbeTimeout = Probe;
             // Disable Orleans' adaptive probe timeout. It can halve the time that three missed probes take, and a silo
             // that pauses for only 2.3 s would then be declared dead.
-            Property(ProbeTimeoutMin)?.SetValue(options, Probe);
-            Property(ProbeTimeoutMax)?.SetValue(options, Probe);
+            Property(MinProbeTimeout)?.SetValue(options, Probe);
+            Property(MaxProbeTimeout)?.SetValue(options, Probe);
             // A silo that was declared dead without being notified learns of it the next time that it reads the
             // membership table.
             options.TableRefreshTimeout = Refresh;
             // When a silo has missed this many heartbeats, its vote is no longer required to declare another silo dead.
             // A sole surviving silo can then declare the other silos dead. This is also the longest time that a
             // starting silo waits for failed silos.
-            options.IAmAliveTablePublishTimeout = SignOfLife;
-            options.NumMissedTableIAmAliveLimit = MissedSignsOfLife;
+            options.IAmAliveTablePublishTimeout = AliveInterval;
+            options.NumMissedTableIAmAliveLimit = MissedAliveLimit;
             options.NumMissedProbesLimit = MissedProbes;
             options.NumVotesForDeathDeclaration = Votes;
             Property(ConnectionCheck)?.SetValue(options, false);
@@ -100,17 +100,17 @@ public static class MembershipSettings
         });
     }
 
-    internal static void WarnOfOthers(IServiceProvider services, ILogger log)
+    internal static void WarnAboutDifferences(IServiceProvider services, ILogger log)
     {
         ClusterMembershipOptions membership = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
         TimeSpan response = services.GetRequiredService<IOptions<SiloMessagingOptions>>().Value.ResponseTimeout;
         Compare(log, nameof(membership.ProbeTimeout), membership.ProbeTimeout, Probe);
-        if (Property(ProbeTimeoutMax)?.GetValue(membership) is TimeSpan longest)
-            Compare(log, ProbeTimeoutMax, longest, Probe);
+        if (Property(MaxProbeTimeout)?.GetValue(membership) is TimeSpan longest)
+            Compare(log, MaxProbeTimeout, longest, Probe);
         Compare(log, nameof(membership.NumMissedProbesLimit), membership.NumMissedProbesLimit, MissedProbes);
         Compare(log, nameof(membership.NumVotesForDeathDeclaration), membership.NumVotesForDeathDeclaration, Votes);
-        Compare(log, nameof(membership.IAmAliveTablePublishTimeout), membership.IAmAliveTablePublishTimeout, SignOfLife);
-        Compare(log, nameof(membership.NumMissedTableIAmAliveLimit), membership.NumMissedTableIAmAliveLimit, MissedSignsOfLife);
+        Compare(log, nameof(membership.IAmAliveTablePublishTimeout), membership.IAmAliveTablePublishTimeout, AliveInterval);
+        Compare(log, nameof(membership.NumMissedTableIAmAliveLimit), membership.NumMissedTableIAmAliveLimit, MissedAliveLimit);
         Compare(log, nameof(SiloMessagingOptions.ResponseTimeout), response, Response);
         if (membership.EnableIndirectProbes)
             OrleansLog.MembershipDiffers(log, nameof(membership.EnableIndirectProbes), true, false);

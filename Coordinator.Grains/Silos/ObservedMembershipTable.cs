@@ -25,10 +25,10 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
         table.CleanupDefunctSiloEntriesAsync(beforeDate, cancellationToken);
 
     public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken) =>
-        Tell(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
+        Report(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
 
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) =>
-        Tell(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
+        Report(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
 
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
         table.InsertRowAsync(SiloSigns.Mark(entry), tableVersion, cancellationToken);
@@ -57,11 +57,11 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
 
-    private MembershipTableData Tell(MembershipTableData stored, bool isWhole)
+    private MembershipTableData Report(MembershipTableData stored, bool isWhole)
     {
-        MembershipTableData told = signs.Take(stored, isWhole);
-        foreach ((MembershipEntry entry, _) in told.Members)
+        MembershipTableData reported = signs.Take(stored, isWhole);
+        foreach ((MembershipEntry entry, _) in reported.Members)
             SiloSigns.LeaveUndecided(entry, own.SiloAddress, votesForDeath);
-        return told;
+        return reported;
     }
 }

@@ -7,7 +7,7 @@ namespace Coordinator.Grains;
 /// </summary>
 internal sealed class OpenCalls
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
     private TaskCompletionSource? _none;
@@ -38,12 +38,12 @@ internal sealed class OpenCalls
     }
 
     /// <summary>Waits until no call is pending or the timeout has elapsed.</summary>
-    public async Task DrainAsync(TimeSpan patience)
+    public async Task DrainAsync(TimeSpan timeout)
     {
         Task none;
         lock (_gate)
             none = _count == 0 ? Task.CompletedTask : (_none ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-        await none.WaitAsync(patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await none.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public readonly struct Scope(OpenCalls calls) : IDisposable

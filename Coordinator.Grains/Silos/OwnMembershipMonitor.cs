@@ -19,7 +19,7 @@ internal sealed class OwnMembershipMonitor(
     /// The longest time for which the process can be paused without having to check its cluster membership afterward.
     /// It is shorter than the time after which an unresponsive silo is declared dead.
     /// </summary>
-    internal static readonly TimeSpan StillMax = TimeSpan.FromSeconds(2);
+    internal static readonly TimeSpan MaxStill = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
@@ -32,7 +32,7 @@ internal sealed class OwnMembershipMonitor(
     /// </summary>
     public string? Doubt() =>
         silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."
-        : Still > StillMax ? "This silo was paused and is checking whether the other silos have declared it dead."
+        : Still > MaxStill ? "This silo was paused and is checking whether the other silos have declared it dead."
         : null;
 
     public async Task RunAsync(CancellationToken stopping)
@@ -41,7 +41,7 @@ internal sealed class OwnMembershipMonitor(
         Moved();
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            if (Still <= StillMax || await IsMemberAsync(stopping))
+            if (Still <= MaxStill || await IsMemberAsync(stopping))
                 Moved();
         }
     }

@@ -56,7 +56,7 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
                 // Log the conflict. Two clusters can exist if two silos started at the same time and neither saw the
                 // other's cluster.
                 if (!facts.Partial && view.ClusterId != cluster && silo.Founded.IsCompletedSuccessfully)
-                    silo.TellOfOther(other, new Guid(cluster.Span));
+                    silo.LogOtherCluster(other, new Guid(cluster.Span));
                 facts.Groups.Clear();
                 facts.Emptied.Clear();
             }
@@ -146,9 +146,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         .Where(view => view.Value.IsReached)
         .Select(view => (view.Key, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
         // Skip reports without a state, which describe a peer whose grain is active but that is not running yet.
-        .Where(told => told.Fact is { State.Length: > 0 })
-        .OrderByDescending(told => told.Fact!.Epoch)
-        .Select(told => new RemotePeer(told.Key, told.Stopping, told.Fact!))
+        .Where(reported => reported.Fact is { State.Length: > 0 })
+        .OrderByDescending(reported => reported.Fact!.Epoch)
+        .Select(reported => new RemotePeer(reported.Key, reported.Stopping, reported.Fact!))
         .FirstOrDefault();
 
     private sealed class View

@@ -13,7 +13,7 @@ internal sealed class SiloConnections(TimeProvider time)
     /// Connections that close sooner than this are ignored. Silos open short connections to check whether another silo
     /// is listening, and each check would otherwise trigger more checks.
     /// </summary>
-    private static readonly TimeSpan DialMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxDial = TimeSpan.FromSeconds(1);
 
     private volatile TaskCompletionSource _nextEnd = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -31,13 +31,13 @@ internal sealed class SiloConnections(TimeProvider time)
         long startedAt = time.GetTimestamp();
         // Register on ConnectionClosed instead of waiting for next() to return, because Orleans returns from that call
         // long after the connection has closed.
-        using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => TellEnd(startedAt), null);
+        using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => ReportWaitEnded(startedAt), null);
         await next(connection);
     });
 
-    private void TellEnd(long startedAt)
+    private void ReportWaitEnded(long startedAt)
     {
-        if (time.GetElapsedTime(startedAt) > DialMax)
+        if (time.GetElapsedTime(startedAt) > MaxDial)
             Interlocked.Exchange(ref _nextEnd, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 }

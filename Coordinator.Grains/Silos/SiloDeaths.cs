@@ -23,52 +23,52 @@ internal sealed class SiloDeaths(
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(5);
 
-    private readonly ConcurrentDictionary<SiloAddress, bool> _told = [];
+    private readonly ConcurrentDictionary<SiloAddress, bool> _reported = [];
 
     /// <summary>
     /// Declares the silo dead if its failure is confirmed. Call this method repeatedly for as long as the silo is still
     /// listed as a member, because updating the membership table can fail.
     /// </summary>
     /// <param name="live">The other members, which may include the suspected silo.</param>
-    public async Task DeclareAsync(SiloAddress refusing, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
+    public async Task DeclareAsync(SiloAddress rejecting, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
     {
-        if (await IsConfirmedAsync(refusing, live, cancellationToken) && await membership.TryKill(refusing) && _told.TryAdd(refusing, true))
-            OrleansLog.SiloIsGone(log, refusing.ToString());
+        if (await IsConfirmedAsync(rejecting, live, cancellationToken) && await membership.TryKill(rejecting) && _reported.TryAdd(rejecting, true))
+            OrleansLog.SiloIsGone(log, rejecting.ToString());
     }
 
-    private async Task<bool> IsConfirmedAsync(SiloAddress refusing, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
+    private async Task<bool> IsConfirmedAsync(SiloAddress rejecting, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
     {
         for (int look = 0; look < Looks; look++)
         {
-            switch (signs.HasEnded(refusing))
+            switch (signs.HasEnded(rejecting))
             {
                 case true:
                     return true;
                 case null:
-                    return await IsRefusedElsewhereAsync(refusing, live, cancellationToken);
+                    return await IsRejectedElsewhereAsync(rejecting, live, cancellationToken);
             }
             await Task.Delay(LookInterval, time, cancellationToken);
         }
         return false;
     }
 
-    private async Task<bool> IsRefusedElsewhereAsync(
-        SiloAddress refusing, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
+    private async Task<bool> IsRejectedElsewhereAsync(
+        SiloAddress rejecting, IEnumerable<SiloAddress> live, CancellationToken cancellationToken)
     {
-        Task<bool>[] asked = [.. live.Where(other => !other.Equals(refusing)).Select(other => AskAsync(other, refusing, cancellationToken))];
-        await foreach (Task<bool> answer in Task.WhenEach(asked).WithCancellation(cancellationToken))
+        Task<bool>[] asked = [.. live.Where(other => !other.Equals(rejecting)).Select(other => AskAsync(other, rejecting, cancellationToken))];
+        await foreach (Task<bool> response in Task.WhenEach(asked).WithCancellation(cancellationToken))
         {
-            if (await answer)
+            if (await response)
                 return true;
         }
         return false;
     }
 
-    private async Task<bool> AskAsync(SiloAddress other, SiloAddress refusing, CancellationToken cancellationToken)
+    private async Task<bool> AskAsync(SiloAddress other, SiloAddress rejecting, CancellationToken cancellationToken)
     {
         try
         {
-            return await others.IsDesertedAsync(other, refusing).WaitAsync(cancellationToken);
+            return await others.IsDesertedAsync(other, rejecting).WaitAsync(cancellationToken);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {

@@ -6,7 +6,7 @@ namespace Coordinator.Grains;
 /// <summary>Checks whether a process is listening at a silo's address.</summary>
 internal static class SiloEndpoint
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
     /// Returns whether connecting fails with "connection refused". This does not prove that the silo has exited,
@@ -16,7 +16,7 @@ internal static class SiloEndpoint
     public static async Task<bool> IsDesertedAsync(IPEndPoint endpoint, CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         using Socket socket = new(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {

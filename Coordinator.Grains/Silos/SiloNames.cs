@@ -29,7 +29,8 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
 
     /// <summary>Returns the feature level that each other reachable silo supports.</summary>
     public IReadOnlyList<SiloLevel> SupportedLevels() =>
-        [.. silo.RemotePeers.Silos().Where(other => other.IsReached).Select(other => new SiloLevel(NameOf(other.Address, other.Facts), other.Facts.SupportedLevel))];
+        [.. silo.RemotePeers.Silos().Where(other => other.IsReached)
+            .Select(other => new SiloLevel(NameOf(other.Address, other.Facts), other.Facts.SupportedLevel))];
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     public IReadOnlyList<SiloSecretKey> SecretKeys() =>

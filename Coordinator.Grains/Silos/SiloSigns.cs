@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 /// Orleans compares the heartbeat time that a silo wrote with the local clock, and does not require the vote of a silo
 /// that appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
 /// <para>Invariants: another silo counts as stale only after this silo has seen that silo's heartbeat unchanged for
-/// <see cref="WatchedMin"/>. Time during which this silo did not read the table is not counted.</para>
+/// <see cref="MinWatched"/>. Time during which this silo did not read the table is not counted.</para>
 /// </remarks>
 internal sealed class SiloSigns(TimeProvider time)
 {
@@ -21,7 +21,7 @@ internal sealed class SiloSigns(TimeProvider time)
     /// The minimum time for which a silo's heartbeat must be seen unchanged before the silo counts as stale. It equals
     /// two heartbeat intervals and does not depend on any wall clock.
     /// </summary>
-    public static readonly TimeSpan WatchedMin = 2 * MembershipSettings.SignOfLife;
+    public static readonly TimeSpan MinWatched = 2 * MembershipSettings.AliveInterval;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, Sign> _signs = [];
@@ -41,7 +41,7 @@ internal sealed class SiloSigns(TimeProvider time)
             foreach ((MembershipEntry entry, _) in stored.Members)
             {
                 if (!_signs.TryGetValue(entry.SiloAddress, out Sign? sign))
-                    _signs[entry.SiloAddress] = sign = new Sign(entry) { Silent = AtFirst(entry, now) };
+                    _signs[entry.SiloAddress] = sign = new Sign(entry) { Unresponsive = AtFirst(entry, now) };
                 else if (sign.Stored.IAmAliveTime != entry.IAmAliveTime)
                     sign.Renew();
                 sign.Stored = entry;
@@ -52,7 +52,7 @@ internal sealed class SiloSigns(TimeProvider time)
                     _signs.Remove(gone);
             }
             return new MembershipTableData(
-                [.. stored.Members.Select(row => Tuple.Create(_signs[row.Item1.SiloAddress].Tell(now), row.Item2))], stored.Version);
+                [.. stored.Members.Select(row => Tuple.Create(_signs[row.Item1.SiloAddress].Report(now), row.Item2))], stored.Version);
         }
     }
 
@@ -88,10 +88,10 @@ internal sealed class SiloSigns(TimeProvider time)
     /// first vote as expired. Orleans treats such a row as an internal error and terminates the process. One wrong
     /// clock would then terminate all other silos.
     /// </remarks>
-    public static void LeaveUndecided(MembershipEntry told, SiloAddress own, int votesForDeath)
+    public static void LeaveUndecided(MembershipEntry reported, SiloAddress own, int votesForDeath)
     {
-        if (told.SuspectTimes is { } votes)
-            told.SuspectTimes = [.. votes.Where(vote => !vote.Item1.Equals(own)).OrderByDescending(vote => vote.Item2).Take(votesForDeath - 1)];
+        if (reported.SuspectTimes is { } votes)
+            reported.SuspectTimes = [.. votes.Where(vote => !vote.Item1.Equals(own)).OrderByDescending(vote => vote.Item2).Take(votesForDeath - 1)];
     }
 
     /// <summary>
@@ -121,10 +121,10 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>Returns whether the silo has written no heartbeat for so long that it counts as stale.</summary>
-    public bool IsSilent(SiloAddress silo)
+    public bool IsUnresponsive(SiloAddress silo)
     {
         lock (_gate)
-            return _signs.GetValueOrDefault(silo) is { } sign && sign.Silent > MembershipSettings.SilenceMax;
+            return _signs.GetValueOrDefault(silo) is { } sign && sign.Unresponsive > MembershipSettings.MaxSilence;
     }
 
     private void AddSilence()
@@ -133,7 +133,7 @@ internal sealed class SiloSigns(TimeProvider time)
         TimeSpan passed = _readAt is { } before ? time.GetElapsedTime(before, now) : TimeSpan.Zero;
         _readAt = now;
         foreach (Sign sign in _signs.Values)
-            sign.Silent += passed < WatchedMin ? passed : WatchedMin;
+            sign.Unresponsive += passed < MinWatched ? passed : MinWatched;
     }
 
     /// <summary>
@@ -143,7 +143,7 @@ internal sealed class SiloSigns(TimeProvider time)
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {
-        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.SilenceMax - WatchedMin;
+        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.MaxSilence - MinWatched;
         return said < TimeSpan.Zero ? TimeSpan.Zero : said < most ? said : most;
     }
 
@@ -172,7 +172,7 @@ internal sealed class SiloSigns(TimeProvider time)
 
         public MembershipEntry Stored { get; set; } = stored;
 
-        public TimeSpan Silent { get; set; }
+        public TimeSpan Unresponsive { get; set; }
 
         public bool IsRenewed { get; private set; }
 
@@ -182,22 +182,22 @@ internal sealed class SiloSigns(TimeProvider time)
         /// </summary>
         public string? Process => Stored.HostName?.Split(' ') is [_, var process] ? process : null;
 
-        public void Renew() => (Silent, IsRenewed) = (TimeSpan.Zero, true);
+        public void Renew() => (Unresponsive, IsRenewed) = (TimeSpan.Zero, true);
 
-        public MembershipEntry Tell(DateTime now)
+        public MembershipEntry Report(DateTime now)
         {
-            DateTime alive = now - Silent;
-            MembershipEntry told = Copy(
+            DateTime alive = now - Unresponsive;
+            MembershipEntry reported = Copy(
                 Stored, Stored.HostName?.Split(' ')[0] ?? "", Stored.StartTime < alive ? Stored.StartTime : alive, alive);
-            for (int vote = 0; vote < told.SuspectTimes?.Count; vote++)
+            for (int vote = 0; vote < reported.SuspectTimes?.Count; vote++)
             {
-                (SiloAddress voter, DateTime at) = told.SuspectTimes[vote];
+                (SiloAddress voter, DateTime at) = reported.SuspectTimes[vote];
                 if (at > now && !_futureVotes.ContainsKey((voter, at)))
                     _futureVotes[(voter, at)] = now;
                 if (_futureVotes.TryGetValue((voter, at), out DateTime heard))
-                    told.SuspectTimes[vote] = Tuple.Create(voter, heard);
+                    reported.SuspectTimes[vote] = Tuple.Create(voter, heard);
             }
-            return told;
+            return reported;
         }
     }
 }

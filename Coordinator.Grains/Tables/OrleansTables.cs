@@ -20,11 +20,11 @@ public static partial class OrleansTables
     internal const string Schema = "coordinator_orleans";
     private const string PoolSizeKey = "Maximum Pool Size";
     private const string LifetimeKey = "Connection Lifetime";
-    private const int ConnectionsMax = 4;
+    private const int MaxConnections = 4;
     private const int LifetimeSeconds = 60;
     private const long AdvisoryLock = 0x436f_6f72_644f_726c;
 
-    private static readonly TimeSpan OpenAgain = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>Returns a connection string for the Orleans providers that uses the same database.</summary>
     public static string ConnectionString(string connectionString)
@@ -35,7 +35,7 @@ public static partial class OrleansTables
         // would exhaust PostgreSQL's connections. ShouldSerialize detects an explicitly configured value, whereas
         // ContainsKey returns true for every known keyword.
         if (!builder.ShouldSerialize(PoolSizeKey))
-            builder.MaxPoolSize = ConnectionsMax;
+            builder.MaxPoolSize = MaxConnections;
         return builder.ConnectionString;
     }
 
@@ -49,7 +49,7 @@ public static partial class OrleansTables
         // If the connection string comes from the application's data source, override its pool settings, which were
         // meant for the application's own connections.
         if (application is not null)
-            (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, ConnectionsMax);
+            (builder.Pooling, builder.MinPoolSize, builder.MaxPoolSize) = (true, 0, MaxConnections);
         // Limit the connection lifetime. Otherwise, a busy connection would stay connected to a database that was made
         // read-only and replaced.
         if (!builder.ShouldSerialize(LifetimeKey))
@@ -85,7 +85,7 @@ public static partial class OrleansTables
 
     /// <inheritdoc cref="InstallAsync(string, CancellationToken)"/>
     internal static Task InstallAsync(NpgsqlDataSource source, CancellationToken cancellationToken, ILogger? log = null) => DatabaseOpener.WaitAsync(
-        () => InstallNowAsync(source, cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, OpenAgain, TimeProvider.System,
+        () => InstallNowAsync(source, cancellationToken), PeerDatabaseOptions.DefaultOpenTimeout, OpenRetryDelay, TimeProvider.System,
         log ?? NullLogger.Instance, cancellationToken);
 
     private static async Task InstallNowAsync(NpgsqlDataSource source, CancellationToken cancellationToken)
@@ -107,7 +107,8 @@ public static partial class OrleansTables
             if (await where.ExecuteScalarAsync(cancellationToken) is not Schema)
             {
                 throw new DatabaseRefusedException(
-                    "The session does not have the requested search path, which indicates an unsupported connection pooler. Connect to the PostgreSQL server directly.");
+                    "The session does not have the requested search path, which indicates an unsupported connection pooler. "
+                    + "Connect to the PostgreSQL server directly.");
             }
         }
         await ExecuteAsync(connection, Tables, cancellationToken);

@@ -20,11 +20,11 @@ internal sealed class BackupSchedule : IAsyncDisposable
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan BusyDelay = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
 
     private readonly BackupOptions _options;
     private readonly IReadOnlyList<GroupGateway> _groups;
-    private readonly Func<bool> _isMaker;
+    private readonly Func<bool> _isBackupOwner;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly BackupFolder _folder;
@@ -35,13 +35,13 @@ internal sealed class BackupSchedule : IAsyncDisposable
 
     /// <summary>Starts the schedule.</summary>
     /// <param name="cluster">The id of the cluster that the groups belong to.</param>
-    /// <param name="isMaker">Returns whether this silo is currently responsible for backups.</param>
+    /// <param name="isBackupOwner">Returns whether this silo is currently responsible for backups.</param>
     public BackupSchedule(
-        BackupOptions options, Guid cluster, IReadOnlyList<GroupGateway> groups, Func<bool> isMaker, ILogger logger, TimeProvider time)
+        BackupOptions options, Guid cluster, IReadOnlyList<GroupGateway> groups, Func<bool> isBackupOwner, ILogger logger, TimeProvider time)
     {
         _options = options;
         _groups = groups;
-        _isMaker = isMaker;
+        _isBackupOwner = isBackupOwner;
         _logger = logger;
         _time = time;
         _folder = new BackupFolder(options, cluster, time, logger);
@@ -70,7 +70,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
     /// <summary>
     /// Whether this silo is responsible for backups and the newest backup is older than twice the backup interval.
     /// </summary>
-    public bool IsOverdue => Age > Every * 2 && _isMaker();
+    public bool IsOverdue => Age > Every * 2 && _isBackupOwner();
 
     /// <summary>
     /// Stops the schedule, cancels a running backup and removes its files. If the backup does not stop promptly, for
@@ -79,7 +79,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        if (await Task.WhenAny(_running, Task.Delay(StopPatience)) == _running)
+        if (await Task.WhenAny(_running, Task.Delay(StopTimeout)) == _running)
             _stopping.Dispose();
     }
 
@@ -120,7 +120,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         Interlocked.Exchange(ref _latestTicks, latest?.UtcTicks ?? 0);
         // Use the absolute time difference. A backup dated far in the future was created with a wrong clock and must
         // not postpone the next backup.
-        if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isMaker())
+        if ((latest is { } madeAt && (now - madeAt).Duration() < _options.Every) || !_isBackupOwner())
             return;
         TraversableFolder.Create(_options.Folder);
         using NewSnapshotFolder backup = NewSnapshotFolder.Create(_folder.PathOf(now));
@@ -164,13 +164,13 @@ internal sealed class BackupSchedule : IAsyncDisposable
     /// Downloads the group's snapshot from another silo. This is needed in a large cluster, where not every silo hosts
     /// a peer of every group.
     /// </summary>
-    private async Task FetchAsync(int group, Stream to, SavedGroup refused)
+    private async Task FetchAsync(int group, Stream to, SavedGroup rejected)
     {
         GroupStatus status = _groups[group].GetStatus();
         SiloStatus? other = status.Silos.FirstOrDefault(silo => silo.Link == "up"
             && status.Peers.Any(peer => peer.Silo == silo.SiloId && peer.State is "leader" or "follower"));
-        if (other is null || refused.Error != ErrorCode.NotLeader)
-            throw new StartupException(ExitCode.Failed, $"Group {group}: {refused.Message}");
+        if (other is null || rejected.Error != ErrorCode.NotLeader)
+            throw new StartupException(ExitCode.Failed, $"Group {group}: {rejected.Message}");
         using SnapshotClient source = new(other.Url, ClientEnvironment.Read());
         await source.FetchAsync(group, to, waits: true, _stopping.Token);
     }

@@ -25,8 +25,8 @@ namespace Coordinator.Silo.Hosting;
 internal sealed class SiloLifetime : IDisposable
 {
     private static readonly TimeSpan SignalDelay = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan RequestPatience = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan GroupPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan GroupTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeProvider _time = TimeProvider.System;
@@ -39,7 +39,7 @@ internal sealed class SiloLifetime : IDisposable
     private SiloWarningChecks? _monitor;
     private SiloGauges? _gauges;
     private BackupSchedule? _backups;
-    private RenewedSecrets? _secrets;
+    private SecretFileReloader? _secrets;
     private SiloHost? _group;
 
     private SiloLifetime(CoordinatorOptions options, ClusterRestore? restore, WebServer web)
@@ -75,7 +75,7 @@ internal sealed class SiloLifetime : IDisposable
             // Open the backup to restore first, so that an invalid backup is detected before any folder or database is
             // created.
             ClusterRestore? restore = options.Restore?.Open(options.Groups);
-            await FoundingCheck.CheckAsync(options);
+            await BootstrapCheck.CheckAsync(options);
             ImageDefaults.Find((IConfigurationRoot)configuration, AppContext.BaseDirectory)?.Keep();
             using DataFolder folder = OpenFolder(configuration, ref options);
             if (options.OperatorToken is null)
@@ -205,9 +205,9 @@ internal sealed class SiloLifetime : IDisposable
             _monitor!.Backups = _backups = new BackupSchedule(
                 backup, group.ClusterId, group.Groups, () => group.Groups[0].Leader() is { Status.IsReady: true }, _logger, _time);
         }
-        _secrets = new RenewedSecrets(_options, RenewSecrets, _logger, _time);
+        _secrets = new SecretFileReloader(_options, RenewSecrets, _logger, _time);
         _secrets.Start();
-        if (_web.IsLogForPeople)
+        if (_web.IsLogHumanReadable)
             await Console.Out.WriteLineAsync(ReadyMessage.For(_web.Address, _options, ImageDefaults.IsImage ? Environment.MachineName : null));
         else
             _logger.Ready(ListenAddress.ReachableFromHere(_web.Address).GetLeftPart(UriPartial.Authority));
@@ -272,7 +272,10 @@ internal sealed class SiloLifetime : IDisposable
         {
             throw new StartupException(
                 ExitCode.DeclaredDead,
-                $"The other servers declared this server dead before it was ready. They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {_options.Orleans?.Tls}). In that case, use the command that the first server prints when it is ready. Otherwise, restart this server, and it rejoins as a new member.",
+                $"The other servers declared this server dead before it was ready. "
+                + $"They may require TLS, but this server connects without it (Coordinator:Orleans:Tls is {_options.Orleans?.Tls}). "
+                + $"In that case, use the command that the first server prints when it is ready. "
+                + $"Otherwise, restart this server, and it rejoins as a new member.",
                 e);
         }
     }
@@ -300,7 +303,8 @@ internal sealed class SiloLifetime : IDisposable
                 Orleans = orleans with { Databases = await _postgres.StartForPeersAsync(orleans.PrivateDatabases, stopping) },
             };
             return await OrleansStartup.StartAsync(
-                connectionString, options, _web.Certificate, orleans.Url ?? ListenAddress.ReachableFromHere(_web.Address), _restore, Serve, _web.Loggers, stopping);
+                connectionString, options, _web.Certificate, orleans.Url
+                    ?? ListenAddress.ReachableFromHere(_web.Address), _restore, Serve, _web.Loggers, stopping);
         }
 
         if (_options.Cluster is not null)
@@ -334,14 +338,14 @@ internal sealed class SiloLifetime : IDisposable
     // a share of the shutdown timeout in StopSignals, and each step runs even if the previous step fails.
     private async Task StopAsync()
     {
-        _manager.TellStopping();
+        _manager.NotifyStopping();
         try
         {
             await Task.WhenAll(
                 _backups?.DisposeAsync().AsTask() ?? Task.CompletedTask,
                 _secrets?.DisposeAsync().AsTask() ?? Task.CompletedTask,
                 _monitor?.DisposeAsync().AsTask() ?? Task.CompletedTask,
-                _web.StopAsync(RequestPatience));
+                _web.StopAsync(RequestTimeout));
         }
         finally
         {
@@ -360,11 +364,11 @@ internal sealed class SiloLifetime : IDisposable
     {
         try
         {
-            await (_group?.DisposeAsync().AsTask() ?? Task.CompletedTask).WaitAsync(GroupPatience, _time);
+            await (_group?.DisposeAsync().AsTask() ?? Task.CompletedTask).WaitAsync(GroupTimeout, _time);
         }
         catch (TimeoutException)
         {
-            _logger.GroupNotStopped(GroupPatience);
+            _logger.GroupNotStopped(GroupTimeout);
         }
     }
 

@@ -41,7 +41,8 @@ internal static partial class SiloLog
     [LoggerMessage(1011, LogLevel.Information, "Using the server certificate in {File}, which expires at {Ends:u}")]
     public static partial void CertificateTaken(this ILogger logger, string file, DateTimeOffset ends);
 
-    [LoggerMessage(1012, LogLevel.Warning, "The certificate in {File} expires at {Ends:u}, after which clients reject it. Replace the file; no restart is needed")]
+    [LoggerMessage(1012, LogLevel.Warning,
+        "The certificate in {File} expires at {Ends:u}, after which clients reject it. Replace the file; no restart is needed")]
     public static partial void CertificateEnds(this ILogger logger, string file, DateTimeOffset ends);
 
     [LoggerMessage(1013, LogLevel.Error, "{Problem} The previous certificate remains in use")]
@@ -59,7 +60,9 @@ internal static partial class SiloLog
     [LoggerMessage(1017, LogLevel.Warning, "Failed to renew the generated certificate in {File}. The next attempt is in one day. {Problem}")]
     public static partial void CertificateNotRenewed(this ILogger logger, string file, string problem);
 
-    [LoggerMessage(1018, LogLevel.Warning, "The certificate in {File} is not valid before {Begins:u}, and clients reject it until then. Check the clocks of this machine and of the machine that issued it")]
+    [LoggerMessage(1018, LogLevel.Warning,
+        "The certificate in {File} is not valid before {Begins:u}, and clients reject it until then. "
+        + "Check the clocks of this machine and of the machine that issued it")]
     public static partial void CertificateBegins(this ILogger logger, string file, DateTimeOffset begins);
 
     [LoggerMessage(1019, LogLevel.Warning,
@@ -83,7 +86,8 @@ internal static partial class SiloLog
     public static partial void ConfigurationNearlyFull(this ILogger logger, int group, long size, long limit);
 
     [LoggerMessage(1045, LogLevel.Warning,
-        "No access policy is enabled, so every authenticated caller can administer this cluster. Use the operator token to install a policy (PUT /v1/access, or coordctl access put)")]
+        "No access policy is enabled, so every authenticated caller can administer this cluster. "
+        + "Use the operator token to install a policy (PUT /v1/access, or coordctl access put)")]
     public static partial void AllAdminister(this ILogger logger);
 
     [LoggerMessage(1046, LogLevel.Error,
@@ -91,7 +95,8 @@ internal static partial class SiloLog
     public static partial void SecretKeyMissing(this ILogger logger, string silo);
 
     [LoggerMessage(1047, LogLevel.Warning,
-        "The cluster was restored and grants no locks until {Until:u}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run coordctl end-hold-back to end this grace period")]
+        "The cluster was restored and grants no locks until {Until:u}, because clients that held locks before the restore may still be running. "
+        + "If all of those clients have stopped, run coordctl end-hold-back to end this grace period")]
     public static partial void GrantsHeldBack(this ILogger logger, DateTimeOffset until);
 
     [LoggerMessage(1048, LogLevel.Information, "The grace period after the restore has ended. The cluster grants locks again")]
@@ -108,7 +113,9 @@ internal static partial class SiloLog
     public static partial void SecretRefused(this ILogger logger, string file, string problem);
 
     [LoggerMessage(1062, LogLevel.Warning,
-        "The data folder {Folder} is a copy of {Original}. If a server still uses the original folder, both servers grant the same locks and fencing tokens, and you must stop one of them. This server does not know about locks that the original server granted after the copy was made")]
+        "The data folder {Folder} is a copy of {Original}. If a server still uses the original folder, both servers grant the "
+        + "same locks and fencing tokens, and you must stop one of them. "
+        + "This server does not know about locks that the original server granted after the copy was made")]
     public static partial void FolderCopied(this ILogger logger, string folder, string original);
 
     [LoggerMessage(1063, LogLevel.Information, "The servers of this cluster encrypt and authenticate their connections with automatically generated keys")]

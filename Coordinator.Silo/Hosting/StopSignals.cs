@@ -4,12 +4,12 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>
 /// Handles Ctrl-C and other stop signals. The first signal starts a graceful shutdown. The process is forced to exit
-/// when a second signal arrives or when the shutdown takes longer than <see cref="Patience"/>. Stopping therefore
+/// when a second signal arrives or when the shutdown takes longer than <see cref="WaitTimeout"/>. Stopping therefore
 /// always takes less than ten seconds.
 /// </summary>
 internal sealed class StopSignals : IDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(9);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(9);
 
     // Signals within this interval count as one, because a launcher process and a terminal may both forward the same
     // Ctrl-C.
@@ -31,7 +31,7 @@ internal sealed class StopSignals : IDisposable
     {
         _force = force;
         _time = time;
-        HeedInterrupts();
+        RestoreInterruptHandler();
         foreach (PosixSignal signal in new[]
             { PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGQUIT, PosixSignal.SIGHUP })
         {
@@ -82,7 +82,7 @@ internal sealed class StopSignals : IDisposable
         // Use a thread instead of a timer, so that the forced exit works even if the thread pool is blocked.
         StartThread(() =>
         {
-            if (!_ended.Wait(Patience))
+            if (!_ended.Wait(WaitTimeout))
             {
                 Force();
             }
@@ -98,7 +98,7 @@ internal sealed class StopSignals : IDisposable
 
     // A shell starts background jobs with SIGINT ignored, and .NET keeps that setting. Restore the default handler, so
     // that a silo in the background can still be stopped with SIGINT.
-    private static void HeedInterrupts()
+    private static void RestoreInterruptHandler()
     {
         if (!OperatingSystem.IsWindows())
         {

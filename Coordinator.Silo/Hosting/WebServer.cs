@@ -24,7 +24,7 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 internal sealed class WebServer : IAsyncDisposable
 {
-    private static readonly TimeSpan CollectorPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CollectorTimeout = TimeSpan.FromSeconds(2);
 
     private readonly WebApplication _app;
     private readonly IPEndPoint _endpoint;
@@ -84,7 +84,7 @@ internal sealed class WebServer : IAsyncDisposable
     /// Whether the log uses the human-readable format. Other formats are parsed by programs that expect one entry per
     /// line.
     /// </summary>
-    public bool IsLogForPeople =>
+    public bool IsLogHumanReadable =>
         ConsoleFormatterNames.Simple.Equals(
             _app.Services.GetRequiredService<IOptions<ConsoleLoggerOptions>>().Value.FormatterName, StringComparison.OrdinalIgnoreCase);
 
@@ -117,7 +117,8 @@ internal sealed class WebServer : IAsyncDisposable
         {
             throw new StartupException(
                 ExitCode.AddressUnavailable,
-                $"Port {_endpoint.Port} on {_endpoint.Address} is already in use. Stop the program that uses it, or choose another port, for example --listen http://{_endpoint.Address}:{(_endpoint.Port % 65535) + 1} (option Coordinator:Listen).",
+                $"Port {_endpoint.Port} on {_endpoint.Address} is already in use. Stop the program that uses it, or choose another port, "
+                + $"for example --listen http://{_endpoint.Address}:{(_endpoint.Port % 65535) + 1} (option Coordinator:Listen).",
                 e);
         }
         catch (Exception e) when (e is SocketException or IOException)
@@ -139,10 +140,10 @@ internal sealed class WebServer : IAsyncDisposable
         (http.OperatorToken, http.SecretKeys) = (options.OperatorToken, options.SecretKeys);
     }
 
-    /// <summary>Waits up to <paramref name="patience"/> for pending requests to complete, then aborts them.</summary>
-    public async Task StopAsync(TimeSpan patience)
+    /// <summary>Waits up to <paramref name="timeout"/> for pending requests to complete, then aborts them.</summary>
+    public async Task StopAsync(TimeSpan timeout)
     {
-        using CancellationTokenSource cut = new(patience);
+        using CancellationTokenSource cut = new(timeout);
         await _app.StopAsync(cut.Token);
     }
 
@@ -159,7 +160,7 @@ internal sealed class WebServer : IAsyncDisposable
         }
         // Dispose on another thread, because the OpenTelemetry exporters block the calling thread while they flush.
         Task disposing = Task.Run(() => _app.DisposeAsync().AsTask());
-        if (await Task.WhenAny(disposing, Task.Delay(CollectorPatience)) == disposing)
+        if (await Task.WhenAny(disposing, Task.Delay(CollectorTimeout)) == disposing)
             await disposing;
     }
 

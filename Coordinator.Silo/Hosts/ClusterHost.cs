@@ -74,7 +74,7 @@ internal sealed class ClusterHost : SiloHost
         catch (Exception e)
         {
             await host.DisposeAsync();
-            if ((e is IOException or SocketException ? host.LinksRefused(e) : ToStartupException(e, connectionString)) is { } explained)
+            if ((e is IOException or SocketException ? host.LinksRejected(e) : ToStartupException(e, connectionString)) is { } explained)
                 throw explained;
             throw;
         }
@@ -102,7 +102,7 @@ internal sealed class ClusterHost : SiloHost
         _stopping.Dispose();
     }
 
-    public override void Tell(SiloReport report) => _groups.Tell(report);
+    public override void Notify(SiloReport report) => _groups.Notify(report);
 
     private async Task JoinAsync()
     {
@@ -127,7 +127,7 @@ internal sealed class ClusterHost : SiloHost
         Silos = [.. _options.Silos.Select(silo => new ClusterMember(silo.Id, silo.Url.GetLeftPart(UriPartial.Authority)))],
         Groups = options.Groups,
         Replica = options.Replica,
-        Witness = options.Witness,
+        Witness = options.DurabilityMarker,
         ReplaceLostPeersAfter = _options.ReplaceLostPeersAfter,
         SecretKey = SecretKey.IdOfFirst(options.Interfaces.SecretKeys),
         Restore = restore,
@@ -175,22 +175,23 @@ internal sealed class ClusterHost : SiloHost
         Unreachable = _groups.Unreachable,
         SnapshotFailed = _groups.SnapshotFailed,
         FactsReceived = _groups.FactsReceived,
-        Refused = Refused,
+        Refused = Rejected,
         Answer = async call => call.Reply(await _groups.AnswerAsync(call.Request, call.Abandoned)),
     };
 
     // Stop if another live process has this silo's id. Otherwise, the two processes would keep taking over each other's
     // peers (safety rule 27).
-    private void Refused(string silo, LinkRefusal refusal, string message)
+    private void Rejected(string silo, LinkRefusal rejection, string message)
     {
-        if (refusal != LinkRefusal.SiloIdTaken)
+        if (rejection != LinkRefusal.SiloIdTaken)
             return;
         _logger.SiloIdTaken(_options.SiloId, silo);
         _failed.TrySetException(new StartupException(ExitCode.SiloIdTaken, $"Server {silo} rejected this server: {message}"));
     }
 
-    private StartupException LinksRefused(Exception e) => new(
+    private StartupException LinksRejected(Exception e) => new(
         ExitCode.AddressUnavailable,
-        $"Cannot listen for other servers on {_options.LinkListen}: {e.Message} Choose another address (option Coordinator:Cluster:LinkListen, and this server's Link on all servers).",
+        $"Cannot listen for other servers on {_options.LinkListen}: {e.Message} Choose another address (option Coordinator:Cluster:LinkListen, "
+        + $"and this server's Link on all servers).",
         e);
 }

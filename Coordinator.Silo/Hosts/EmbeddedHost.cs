@@ -60,7 +60,7 @@ internal sealed class EmbeddedHost : SiloHost
             Groups = options.Groups,
             Peers = options.Peers,
             Replica = options.Replica,
-            Witness = options.Witness,
+            Witness = options.DurabilityMarker,
             Restore = restore,
         };
 }

@@ -17,7 +17,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
 {
     // The number of connections that the listener allows in addition to those from the configured silos. It limits
     // unauthenticated connections.
-    private const int StrangersMax = 64;
+    private const int MaxUnauthenticatedConnections = 64;
 
     private readonly WebApplication _app;
     private readonly LinkContext _context;
@@ -71,8 +71,8 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         kestrel.Limits.MaxRequestHeadersTotalSize = 8 * 1024;
         kestrel.Limits.RequestHeadersTimeout = _context.Options.HandshakeTimeout;
         kestrel.Limits.KeepAliveTimeout = _context.Options.HandshakeTimeout;
-        kestrel.Limits.MaxConcurrentConnections = StrangersMax + (2 * _context.Options.Peers.Count);
-        kestrel.Limits.MaxConcurrentUpgradedConnections = StrangersMax + (2 * _context.Options.Peers.Count);
+        kestrel.Limits.MaxConcurrentConnections = MaxUnauthenticatedConnections + (2 * _context.Options.Peers.Count);
+        kestrel.Limits.MaxConcurrentUpgradedConnections = MaxUnauthenticatedConnections + (2 * _context.Options.Peers.Count);
         kestrel.Listen(_context.Options.Listen, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;
@@ -109,7 +109,7 @@ internal sealed class LinkEndpoint : IAsyncDisposable
     private static async Task DrainUntilClosedAsync(WebSocket socket, CancellationToken deadline)
     {
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, deadline);
-        byte[] ignored = new byte[LinkLimits.HandshakeMessageBytesMax];
+        byte[] ignored = new byte[LinkLimits.MaxHandshakeMessageBytes];
         while ((await socket.ReceiveAsync(ignored.AsMemory(), deadline)).MessageType != WebSocketMessageType.Close)
         {
         }

@@ -22,7 +22,7 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly ExponentialBackoff _backoff = new(context.Options.BackoffMin, context.Options.BackoffMax);
     private readonly LinkCounters _counters = new();
-    private readonly Lock _telling = new();
+    private readonly Lock _reporting = new();
     private volatile LinkConnection? _current;
     private SiloFacts? _facts;
     private long _reportedAt;
@@ -49,12 +49,12 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     }
 
     /// <summary>Sends this silo's status to the other silo, now and at the start of each later connection.</summary>
-    public void Tell(SiloFacts facts)
+    public void Report(SiloFacts facts)
     {
-        lock (_telling)
+        lock (_reporting)
         {
             _facts = facts;
-            _current?.Tell(facts);
+            _current?.Report(facts);
         }
     }
 
@@ -124,7 +124,9 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         {
             return same
                 ? (LinkRefusal.Accepted, "")
-                : (LinkRefusal.SiloIdTaken, $"Another process is already running as server {handshake.Silo} and has just responded to server {context.Options.SiloId}. Stop that process, or give this server a different id.");
+                : (LinkRefusal.SiloIdTaken,
+                    $"Another process is already running as server {handshake.Silo} and has just responded to server {context.Options.SiloId}. "
+                    + $"Stop that process, or give this server a different id.");
         }
         holder.Abort(same ? "The other server is reopening the link." : "The other server has restarted.");
         await holder.Ended;
@@ -136,11 +138,11 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
         LinkConnection connection = new(handshake, context, _counters);
         long since = context.Time.GetTimestamp();
         // Hold the lock, so that a concurrent call to Tell cannot send a newer silo status before this one.
-        lock (_telling)
+        lock (_reporting)
         {
             _current = connection;
             if (_facts is { } facts)
-                connection.Tell(facts);
+                connection.Report(facts);
         }
         context.Log.LinkIsUp(peer.SiloId);
         context.Handlers.LinkUp(peer.SiloId);
@@ -171,11 +173,11 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
             case DialOutcome.Agreed({ Purpose: LinkPurpose.OpenLink } handshake):
                 await RunConnectionAsync(handshake, stopping);
                 break;
-            case DialOutcome.Refused(LinkRefusal refusal, string message, bool proved):
-                if (context.LogLimiter.Allows(peer.SiloId, refusal))
-                    context.Log.RefusedBy(peer.SiloId, refusal, message);
+            case DialOutcome.Rejected(LinkRefusal rejection, string message, bool proved):
+                if (context.LogLimiter.Allows(peer.SiloId, rejection))
+                    context.Log.RefusedBy(peer.SiloId, rejection, message);
                 if (proved)
-                    context.Handlers.Refused(peer.SiloId, refusal, message);
+                    context.Handlers.Refused(peer.SiloId, rejection, message);
                 break;
             case DialOutcome.NotReached(string reason):
                 if (!stopping.IsCancellationRequested && context.LogLimiter.Allows(peer.SiloId, LinkProblem.NotReached))

@@ -92,7 +92,7 @@ public sealed class SiloLinks : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(facts);
         foreach (SiloLink link in _links.Values)
-            link.Tell(facts);
+            link.Report(facts);
     }
 
     /// <summary>Forwards a request at most once and yields its responses as they arrive.</summary>
@@ -114,8 +114,8 @@ public sealed class SiloLinks : IAsyncDisposable
     /// </summary>
     public async Task<ForwardedAnswer> AskAsync(string silo, ForwardedRequest request, CancellationToken abandoned)
     {
-        await foreach (ForwardedAnswer answer in ForwardAsync(silo, request, abandoned))
-            return answer;
+        await foreach (ForwardedAnswer response in ForwardAsync(silo, request, abandoned))
+            return response;
         return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Server {silo} ended the request without a response.");
     }
 

@@ -32,7 +32,8 @@ internal static class OrleansOptionsReader
         if (privateDatabases > 0 && databases.Count > 0)
         {
             settings.AddProblem(
-                "Coordinator:Orleans:PrivateDatabases and Coordinator:Orleans:Databases are both set. The peers use either private databases on this machine or the named databases, so remove one of the options.");
+                "Coordinator:Orleans:PrivateDatabases and Coordinator:Orleans:Databases are both set. "
+                + "The peers use either private databases on this machine or the named databases, so remove one of the options.");
         }
         if (privateDatabases != 0 && privateDatabases % 2 == 0)
             settings.AddProblem($"Coordinator:Orleans:PrivateDatabases is {privateDatabases}: expected an odd number, with one database per peer.");

@@ -9,7 +9,9 @@ namespace Coordinator.Silo.Orleans;
 /// <summary>Starts the Orleans host with the address and the connection security that the options require.</summary>
 internal static class OrleansStartup
 {
-    /// <param name="certificate">The certificate to present to other silos and Orleans clients if TLS is enabled.</param>
+    /// <param name="certificate">
+    /// The certificate to present to other silos and Orleans clients if TLS is enabled.
+    /// </param>
     public static async Task<OrleansHost> StartAsync(
         string connectionString, CoordinatorOptions options, ServerCertificate? certificate, Uri? url, ClusterRestore? restore,
         Action<SiloHost> serve, ILoggerFactory loggers, CancellationToken cancellationToken)

@@ -40,7 +40,7 @@ internal static class OrleansTls
     /// Returns whether the certificate authority was created by <see cref="CertificatesCommand"/> and therefore signs
     /// only this cluster's certificates. Also returns true if the authority's file cannot be read.
     /// </summary>
-    public static bool IsForSilosAlone(string authority)
+    public static bool IsDedicatedAuthority(string authority)
     {
         try
         {
@@ -93,7 +93,7 @@ internal static class OrleansTls
     {
         server.ServerCertificateSelectionCallback = null;
         server.ServerCertificateContext = certificate.Current;
-        server.CertificateChainPolicy = TrustedAuthority.OfWhatIsHere();
+        server.CertificateChainPolicy = TrustedAuthority.CreateOfflinePolicy();
     }
 
     /// <inheritdoc cref="Show(ServerCertificate, SslServerAuthenticationOptions)"/>
@@ -101,7 +101,7 @@ internal static class OrleansTls
     {
         client.TargetHost = "coordinator";
         client.ClientCertificateContext = certificate.Current;
-        client.CertificateChainPolicy = TrustedAuthority.OfWhatIsHere();
+        client.CertificateChainPolicy = TrustedAuthority.CreateOfflinePolicy();
     }
 
     private static void Accept(IConnectionBuilder inbound, TlsOptions tls, OrleansTlsMode mode) =>

@@ -16,7 +16,7 @@ internal static class OtlpExport
     /// The lowest value used for the cardinality limit of a metric. The limit is raised if the process has more peers,
     /// because a gauge can have one series per peer.
     /// </summary>
-    private const int SeriesMin = 2_000;
+    private const int MinSeries = 2_000;
 
     /// <summary>Adds the exporter.</summary>
     /// <param name="peers">The maximum number of peers in this process.</param>
@@ -32,7 +32,7 @@ internal static class OtlpExport
             .AddTelemetrySdk().AddEnvironmentVariableDetector());
         if (settings.SendsMetrics)
         {
-            MetricStreamConfiguration own = new() { CardinalityLimit = Math.Max(SeriesMin, peers + 1) };
+            MetricStreamConfiguration own = new() { CardinalityLimit = Math.Max(MinSeries, peers + 1) };
             telemetry.WithMetrics(metrics => metrics.AddMeter([.. MetricsReader.Meters]).AddView("coordinator.*", own));
         }
         if (settings.SendsTraces)

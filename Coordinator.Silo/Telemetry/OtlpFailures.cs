@@ -16,7 +16,7 @@ internal sealed class OtlpFailures(ILoggerFactory loggers) : EventListener, IHos
     private readonly Lock _gate = new();
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly ILogger _logger = loggers.CreateLogger("Coordinator");
-    private long? _toldAt;
+    private long? _reportedAt;
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -34,9 +34,9 @@ internal sealed class OtlpFailures(ILoggerFactory loggers) : EventListener, IHos
             return;
         lock (_gate)
         {
-            if (_toldAt is { } told && _time.GetElapsedTime(told) < Silence)
+            if (_reportedAt is { } reported && _time.GetElapsedTime(reported) < Silence)
                 return;
-            _toldAt = _time.GetTimestamp();
+            _reportedAt = _time.GetTimestamp();
         }
         object?[] details = [.. eventData.Payload ?? []];
         // Keep only the first line, because an exception includes its stack trace.

@@ -55,9 +55,9 @@ public sealed class LimitsPageTests
         [nameof(AccessRules.GroupsMax) + " of an identity"] = ("groups of one identity", Number(AccessRules.GroupsMax)),
         [nameof(AccessRules.AuditKeptMax)] = ("records of the audit log", Number(AccessRules.AuditKeptMax)),
         [nameof(QuotaRules.QuotasMax)] = ("quotas |", Number(QuotaRules.QuotasMax)),
-        [nameof(AccessTokenTable.TokensMax)] = ("access tokens", Number(AccessTokenTable.TokensMax)),
+        [nameof(AccessTokenTable.MaxTokens)] = ("access tokens", Number(AccessTokenTable.MaxTokens)),
 
-        [nameof(HoldingTable.KeptOutMax)] = ("names kept from everybody", Number(HoldingTable.KeptOutMax)),
+        [nameof(HoldingTable.MaxKeptOut)] = ("names kept from everybody", Number(HoldingTable.MaxKeptOut)),
         [nameof(ReplicaOptions.ConfigurationLimit)] = ("keys and values", Bytes(ReplicaOptions.ConfigurationLimit)),
         [nameof(ReplicaOptions.StateBytesMax)] = ("all of that with sessions", Bytes(new ReplicaOptions().StateBytesMax)),
 

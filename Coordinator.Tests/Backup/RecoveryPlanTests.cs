@@ -72,8 +72,8 @@ public sealed class RecoveryPlanTests
         (int one, int two) = (first.Key.Group, first.Key.Group + 1);
         other = other with { Stored = other.Stored with { Key = new PeerKey(two, other.Key.Peer) } };
         var database = new SurvivingDatabase("db", first.ClusterId, [first, other], [new DamagedPeer("db", new PeerKey(two, new PeerId(2)), "why")]);
-        RecoveryException refused = Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([database]));
-        Assert.Contains("--group", refused.Message, StringComparison.Ordinal);
+        RecoveryException rejected = Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([database]));
+        Assert.Contains("--group", rejected.Message, StringComparison.Ordinal);
         RecoveryPlan plan = RecoveryPlan.Of([database.OfGroup(one)]);
         Assert.Equal((one, first), (plan.Group, plan.Best));
         Assert.Empty(plan.Damaged);
@@ -94,9 +94,9 @@ public sealed class RecoveryPlanTests
         try
         {
             Survivor old = Peer(5, 11, 1, 1);
-            await WitnessAsync(folder, old, old.Stored.WriteSeq);
+            await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq);
             Assert.Null(Compared(old, folder).WentBack);
-            await WitnessAsync(folder, old, old.Stored.WriteSeq + 1);
+            await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq + 1);
             old = Compared(old, folder);
 
             RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), old);
@@ -132,12 +132,13 @@ public sealed class RecoveryPlanTests
     public void Mixed_clusters_duplicate_peers_and_missing_peers_are_rejected_with_the_reason()
     {
         Survivor one = Peer(1, 11, 1);
-        Assert.Contains("different clusters", Refusal([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
-        Assert.Contains("so one of them is a copy", Refusal([one], [one]), StringComparison.Ordinal);
-        Assert.Contains("contain no peer of the requested group", Refusal(), StringComparison.Ordinal);
+        Assert.Contains("different clusters", Rejection([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
+        Assert.Contains("so one of them is a copy", Rejection([one], [one]), StringComparison.Ordinal);
+        Assert.Contains("contain no peer of the requested group", Rejection(), StringComparison.Ordinal);
         var damaged = new SurvivingDatabase("b", one.ClusterId, [], [new DamagedPeer("b", one.Key, "table log: checksum")]);
         Assert.Contains(
-            "All peers are corrupt. Peer 3/1 in b: table log: checksum", Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
+            "All peers are corrupt. Peer 3/1 in b: table log: checksum",
+            Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -146,12 +147,12 @@ public sealed class RecoveryPlanTests
         Survivor one = Peer(1, 11, 1);
         var raise = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.Known + 1 } };
         one = one with { Stored = one.Stored with { Entries = [Entry(11, 1, raise)] } };
-        var refused = Assert.Throws<RecoveryException>(() => Plan(one));
-        Assert.Contains("Use a newer version", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<RecoveryException>(() => Plan(one));
+        Assert.Contains("Use a newer version", rejected.Message, StringComparison.Ordinal);
     }
 
-    private static Task<StorageMark> WitnessAsync(DirectoryInfo folder, Survivor of, long writeSeq) =>
-        new WitnessFile(folder.FullName, of.Stored.StorageId).WriteAsync(
+    private static Task<StorageMark> DurabilityMarkerAsync(DirectoryInfo folder, Survivor of, long writeSeq) =>
+        new DurabilityMarkerFile(folder.FullName, of.Stored.StorageId).WriteAsync(
             new StorageWitness(new StorageMark(of.Stored.StorageId, of.Stored.Epoch, writeSeq), new DatabaseMoment(1, 1, 1)),
             CancellationToken.None);
 
@@ -161,7 +162,7 @@ public sealed class RecoveryPlanTests
     private static RecoveryPlan Plan(params Survivor[] survivors) => RecoveryPlan.Of(
         [.. survivors.Select(one => new SurvivingDatabase(one.Source, one.ClusterId, [one], []))]);
 
-    private static string Refusal(params Survivor[][] databases) => Assert.Throws<RecoveryException>(() => RecoveryPlan.Of(
+    private static string Rejection(params Survivor[][] databases) => Assert.Throws<RecoveryException>(() => RecoveryPlan.Of(
         [.. databases.Select((survivors, i) => new SurvivingDatabase($"{i}", survivors[0].ClusterId, survivors, []))])).Message;
 
     private static Survivor Peer(long id, long commit, params long[] terms) => Peer(id, commit, Five, terms);

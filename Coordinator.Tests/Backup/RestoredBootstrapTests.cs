@@ -22,10 +22,10 @@ public sealed class RestoredBootstrapTests
     [Fact]
     public void Every_silo_creates_the_same_initial_states_with_its_own_storage_ids()
     {
-        ClusterBootstrap founded = Found(Restore());
-        NewPeer[][] made = [.. Silos.Select(silo => RestoredBootstrap.PeersOf(founded, silo, Restore()).ToArray())];
-        Assert.Equal(made[1].Select(peer => peer.Key), GroupBootstrap.FirstPeersOf(founded, "b"));
-        Assert.Empty(GroupBootstrap.FirstPeersOf(founded, "d"));
+        ClusterBootstrap bootstrapped = Found(Restore());
+        NewPeer[][] made = [.. Silos.Select(silo => RestoredBootstrap.PeersOf(bootstrapped, silo, Restore()).ToArray())];
+        Assert.Equal(made[1].Select(peer => peer.Key), GroupBootstrap.FirstPeersOf(bootstrapped, "b"));
+        Assert.Empty(GroupBootstrap.FirstPeersOf(bootstrapped, "d"));
         for (int group = 0; group < Groups; group++)
         {
             NewPeer[] peers = [.. made.Select(silo => silo[group])];
@@ -34,7 +34,7 @@ public sealed class RestoredBootstrapTests
             Assert.Equal(Silos.Select(silo => GroupBootstrap.StorageIdOf(silo.StorageId, group)), peers.Select(peer => peer.StorageId));
             var state = CoordinationState.ReadSnapshot(peers[1].SnapshotData);
             Assert.Equal((Now.ToUnixTimeMilliseconds() * 1000, group), (state.Revision, state.Membership.Group));
-            Assert.Equal(founded.Index, state.AppliedIndex);
+            Assert.Equal(bootstrapped.Index, state.AppliedIndex);
             Assert.Equal(Silos.Select(silo => silo.SiloId), state.Membership.Peers.Select(peer => peer.Silo));
             Assert.Equal(state.LogTimeUs + 7_000_000, StateContents.Of(state).HeldBackUntilUs);
         }
@@ -43,18 +43,18 @@ public sealed class RestoredBootstrapTests
     [Fact]
     public void A_silo_counts_as_an_initial_member_only_if_both_its_id_and_its_storage_id_match()
     {
-        ClusterBootstrap founded = Found(Restore());
-        Assert.All(Silos, silo => Assert.True(GroupBootstrap.Lists(founded, silo)));
-        Assert.False(GroupBootstrap.Lists(founded, Silos[0] with { StorageId = Guid.NewGuid() }));
-        Assert.False(GroupBootstrap.Lists(founded, Silos[0] with { SiloId = "d" }));
+        ClusterBootstrap bootstrapped = Found(Restore());
+        Assert.All(Silos, silo => Assert.True(GroupBootstrap.Lists(bootstrapped, silo)));
+        Assert.False(GroupBootstrap.Lists(bootstrapped, Silos[0] with { StorageId = Guid.NewGuid() }));
+        Assert.False(GroupBootstrap.Lists(bootstrapped, Silos[0] with { SiloId = "d" }));
     }
 
     [Fact]
     public void A_silo_whose_files_produce_a_different_initial_state_fails_to_start()
     {
-        GroupStartException refused = Assert.Throws<GroupStartException>(
+        GroupStartException rejected = Assert.Throws<GroupStartException>(
             () => RestoredBootstrap.PeersOf(Found(Restore()), Silos[1], Restore("green")));
-        Assert.Contains("group 1 produced a different initial state", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("group 1 produced a different initial state", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -63,12 +63,14 @@ public sealed class RestoredBootstrapTests
         RestoreOrder own = Order(Restore());
         Assert.Null(RestoreAgreement.Between("c", Order(Restore()), own));
         Assert.Null(RestoreAgreement.Between("c", null, null));
-        Assert.Contains("Server c is set to restore nothing, but this server is set to restore group 0 from the file", RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
+        Assert.Contains("Server c is set to restore nothing, but this server is set to restore group 0 from the file",
+            RestoreAgreement.Between("c", null, own), StringComparison.Ordinal);
         Assert.Contains("Server c is set to restore group 0", RestoreAgreement.Between("c", own, null), StringComparison.Ordinal);
         Assert.Contains("Server c is set to restore group 1 from the file", Differs(Restore("green")), StringComparison.Ordinal);
         Assert.Contains("with --floor 5, but this server is set to restore with --floor 0", Differs(Restore() with { Floor = 5 }), StringComparison.Ordinal);
         Assert.Contains(
-            "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:00:07", Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
+            "with --hold-back 1.00:01:00, but this server is set to restore with --hold-back 00:00:07",
+            Differs(Restore() with { HoldBack = null }), StringComparison.Ordinal);
         string? Differs(ClusterRestore theirs) => RestoreAgreement.Between("c", Order(theirs), own);
     }
 

@@ -122,8 +122,8 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         await using Restored after = await RestoreAsync(file);
         Guid made = after.Silo.ClusterId;
         await after.Silo.DisposeAsync();
-        var refused = await Assert.ThrowsAsync<GroupStartException>(() => StartAsync(after.Database, file));
-        Assert.Contains(made.ToString(), refused.Message, StringComparison.Ordinal);
+        var rejected = await Assert.ThrowsAsync<GroupStartException>(() => StartAsync(after.Database, file));
+        Assert.Contains(made.ToString(), rejected.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -163,7 +163,8 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
         await UntilAllHaveTheLogAsync();
         await Silo.DisposeAsync();
         await ExecuteAsync(StoredEntries.Unpack);
-        await ExecuteAsync("UPDATE coordinator.log SET stamp = stamp + 1 WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log WHERE peer_id = 2)");
+        await ExecuteAsync(
+            "UPDATE coordinator.log SET stamp = stamp + 1 WHERE peer_id = 2 AND index = (SELECT max(index) FROM coordinator.log WHERE peer_id = 2)");
         RecoveryPlan plan = RecoveryPlan.Of([await ReadAsync()]);
         Assert.Contains("checksum", Assert.Single(plan.Damaged).Why, StringComparison.Ordinal);
         Assert.True(plan.HasQuorum);
@@ -173,8 +174,8 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     [Fact]
     public async Task Recovery_rejects_the_database_of_a_running_silo()
     {
-        var refused = await Assert.ThrowsAsync<RecoveryException>(ReadAsync);
-        Assert.Contains("in use", refused.Message, StringComparison.Ordinal);
+        var rejected = await Assert.ThrowsAsync<RecoveryException>(ReadAsync);
+        Assert.Contains("in use", rejected.Message, StringComparison.Ordinal);
     }
 
     private Task<SurvivingDatabase> ReadAsync() =>
@@ -207,9 +208,9 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     /// </summary>
     private async Task UntilAllHaveTheLogAsync()
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while ((await PeersAsync()).DistinctBy(one => one.LastIndex).Count() > 1)
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 
     private async Task<(long Peer, long LastIndex)[]> PeersAsync()
@@ -235,10 +236,10 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
 
     private async Task<long> CreateSessionAsync(GroupGateway? gateway = null, long ttlUs = 60_000_000)
     {
-        CommandAnswer answer = await (gateway ?? Gateway).ExecuteAsync(
+        CommandAnswer response = await (gateway ?? Gateway).ExecuteAsync(
             new Command { CreateSession = new CreateSession { TtlUs = ttlUs } }, CancellationToken.None);
-        Assert.Equal(ErrorCode.Ok, answer.Result.Error);
-        return answer.Result.SessionId;
+        Assert.Equal(ErrorCode.Ok, response.Result.Error);
+        return response.Result.SessionId;
     }
 
     private async Task<Restored> RestoreAsync(SnapshotFile file)

@@ -88,8 +88,8 @@ public sealed class SnapshotFileTests
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         file[at] ^= 1;
-        var refused = Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(Sealed(file)));
-        Assert.Contains("header does not match the state", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(Sealed(file)));
+        Assert.Contains("header does not match the state", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -32,12 +32,13 @@ public sealed class CompareTests
     public void The_reported_throughput_ratio_is_the_median_of_the_ratios_of_all_rounds()
     {
         // Background load slowed both systems in the second round.
-        RowResult result = RowResult.OfRivals(
+        RowResult result = RowResult.OfContenders(
             new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000)), (Rate(300), Rate(150)), (Rate(1900), Rate(1000))]);
 
         using JsonDocument json = JsonDocument.Parse(JsonReport.Of([result]));
         JsonElement row = json.RootElement[0];
-        Assert.Equal(("lock", 100, "orleans"), (row.GetProperty("row").GetString(), row.GetProperty("workers").GetInt32(), row.GetProperty("host").GetString()));
+        Assert.Equal(("lock", 100, "orleans"),
+            (row.GetProperty("row").GetString(), row.GetProperty("workers").GetInt32(), row.GetProperty("host").GetString()));
         Assert.Equal(1900, row.GetProperty("coordinator").GetProperty("opsPerSecond").GetDouble());
         Assert.Equal(1000, row.GetProperty("etcd").GetProperty("opsPerSecond").GetDouble());
         Assert.Equal(2, row.GetProperty("ratio").GetDouble());
@@ -46,8 +47,8 @@ public sealed class CompareTests
     [Fact]
     public void A_plot_has_two_lines_for_each_compared_system()
     {
-        RowResult few = RowResult.OfRivals(new Row("lock", 1), "orleans", [(Rate(20), Rate(10))]);
-        RowResult many = RowResult.OfRivals(new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);
+        RowResult few = RowResult.OfContenders(new Row("lock", 1), "orleans", [(Rate(20), Rate(10))]);
+        RowResult many = RowResult.OfContenders(new Row("lock", 100), "orleans", [(Rate(2000), Rate(1000))]);
 
         XElement svg = XElement.Parse(Plots.Draw("lock", [few, many]));
         Assert.Equal(4, svg.Elements().Count(element => element.Attribute("fill")?.Value == "none"));

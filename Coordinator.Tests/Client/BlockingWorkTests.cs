@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class BlockingWorkTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public Task An_application_keeps_its_lock_while_its_thread_pool_is_starved() => HoldAsync(TimeSpan.FromSeconds(1), async (silo, program) =>
@@ -29,17 +29,18 @@ public sealed class BlockingWorkTests
                 many.TrySetResult();
             return false;
         };
-        Task<string> told = program.ReadAsync();
-        await Task.WhenAny(many.Task, told).WaitAsync(Patience);
+        Task<string> reported = program.ReadAsync();
+        await Task.WhenAny(many.Task, reported).WaitAsync(WaitTimeout);
         program.Write("enough");
-        if (await told != "kept")
-            return await told;
+        if (await reported != "kept")
+            return await reported;
         Assert.Equal("a", Assert.Single(silo.Look(cluster => cluster.Held.ToArray())).Name);
         return null;
     });
 
     [Fact]
-    public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
+    public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() =>
+        HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {
         await using CoordinatorClient next = new(new CoordinatorClientOptions
         {
@@ -49,7 +50,7 @@ public sealed class BlockingWorkTests
         });
         long holder = silo.Look(cluster => cluster.Held.Single().Session);
         silo.Intercept = (frame, _) => frame.KeepAlive?.SessionId == holder;
-        await using LockHandle handle = await next.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await next.Locks.AcquireAsync("a", WaitTimeout);
         long granted = Stopwatch.GetTimestamp();
         string lost = await program.ReadAsync();
         Assert.StartsWith("lost ", lost, StringComparison.Ordinal);
@@ -69,7 +70,7 @@ public sealed class BlockingWorkTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         await client.Configuration.PutAsync("k", "v");
         IAsyncEnumerator<ConfigEntryOf> listed = client.Configuration.ListAsync().GetAsyncEnumerator();
         Func<Task>[] calls =
@@ -124,13 +125,13 @@ public sealed class BlockingWorkTests
         using ManualResetEventSlim unblock = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
-        LockHandle[] handles = await Task.WhenAll(Enumerable.Range(0, 5).Select(i => client.Locks.AcquireAsync($"{i}", Patience)));
-        using CountdownEvent told = new(handles.Length);
+        LockHandle[] handles = await Task.WhenAll(Enumerable.Range(0, 5).Select(i => client.Locks.AcquireAsync($"{i}", WaitTimeout)));
+        using CountdownEvent reported = new(handles.Length);
         foreach (LockHandle handle in handles)
         {
             handle.LostToken.Register(() =>
             {
-                told.Signal();
+                reported.Signal();
                 unblock.Wait();
             });
         }
@@ -144,8 +145,8 @@ public sealed class BlockingWorkTests
         // its next keep-alive.
         foreach (long session in handles.Select(handle => handle.SessionId).Distinct())
             silo.Push(new ServerFrame { SessionEnded = new SessionEnded { SessionId = session } });
-        Assert.True(await Task.Run(() => told.Wait(Patience)));
-        await client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
+        Assert.True(await Task.Run(() => reported.Wait(WaitTimeout)));
+        await client.Configuration.PutAsync("k", "v").WaitAsync(WaitTimeout);
         unblock.Set();
     }
 
@@ -171,27 +172,27 @@ public sealed class BlockingWorkTests
         for (int i = 0; i < values.Length; i++)
             new Random(i).NextBytes(values[i]);
         Task[] puts = [.. values.Select((value, i) => client.Configuration.PutAsync($"big/{i}", value))];
-        await stalled.Task.WaitAsync(Patience);
+        await stalled.Task.WaitAsync(WaitTimeout);
         using CancellationTokenSource cancellation = new();
-        Task<LockHandle> waiting = client.Locks.AcquireAsync("a", Patience, cancellation.Token);
+        Task<LockHandle> waiting = client.Locks.AcquireAsync("a", WaitTimeout, cancellation.Token);
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(TimeSpan.FromSeconds(4));
         read.Set();
-        await Task.WhenAll(puts).WaitAsync(Patience);
+        await Task.WhenAll(puts).WaitAsync(WaitTimeout);
         for (int i = 0; i < values.Length; i++)
             Assert.True((await client.Configuration.GetAsync($"big/{i}"))!.Value.Span.SequenceEqual(values[i]));
     }
 
     /// <summary>
     /// Runs a scenario against a child process that holds the lock "a". A stall of the process (longer than
-    /// <paramref name="standstillMax"/>) or of the server (longer than one second) can cause the process to lose the
+    /// <paramref name="maxStall"/>) or of the server (longer than one second) can cause the process to lose the
     /// lock or to report the loss late. The scenario is repeated in that case.
     /// </summary>
     /// <param name="course">
     /// The scenario. It returns <see langword="null"/> on success, or the unexpected lock loss report that the process
     /// printed.
     /// </param>
-    private static async Task HoldAsync(TimeSpan standstillMax, Func<FakeSilo, UserProcess, Task<string?>> course)
+    private static async Task HoldAsync(TimeSpan maxStall, Func<FakeSilo, UserProcess, Task<string?>> course)
     {
         for (int run = 1; ; run++)
         {
@@ -202,7 +203,7 @@ public sealed class BlockingWorkTests
             if ((begun == "held" ? await course(silo, program) : begun) is not { } lost)
                 return;
             var ofProgram = TimeSpan.FromMilliseconds(long.Parse(lost.Split(' ')[2], CultureInfo.InvariantCulture));
-            Assert.True(run < 5 && (ofProgram > standstillMax || ofSilo.Longest > TimeSpan.FromSeconds(1)), lost);
+            Assert.True(run < 5 && (ofProgram > maxStall || ofSilo.Longest > TimeSpan.FromSeconds(1)), lost);
         }
     }
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Client;
 
 public sealed class ClientLogTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public void Every_event_is_logged_with_a_message_a_level_and_a_stable_id()
@@ -19,10 +19,10 @@ public sealed class ClientLogTests
             new ClientEvent.Connected("http://a", "s"),
             new ClientEvent.NotConnected("http://a", "why", IsRepeated: false),
             new ClientEvent.NotConnected("http://a", "why", IsRepeated: true),
-            new ClientEvent.AnotherCluster("http://a", "new", "old"),
+            new ClientEvent.ClusterChangeCheck("http://a", "new", "old"),
             new ClientEvent.NotMoved("http://a", "why"),
             new ClientEvent.SessionOpened(7, TimeSpan.FromSeconds(1)),
-            new ClientEvent.SessionRefused(ErrorCode.Overloaded, "why"),
+            new ClientEvent.SessionRejected(ErrorCode.Overloaded, "why"),
             new ClientEvent.SessionLost(7, "why", IsStopping: false),
             new ClientEvent.SessionLost(7, "why", IsStopping: true),
             new ClientEvent.SessionNotObserved(7, ErrorCode.TooManyWatches, "why"),
@@ -54,7 +54,7 @@ public sealed class ClientLogTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client =
             new CoordinatorClientBuilder().AddEndpoint(silo.Address).WithLoggerFactory(log).Build();
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         await using CoordinatorSession session = await client.Sessions.CreateAsync();
 
         Assert.Equal(["Coordinator.Client", "Coordinator.Client"], log.Categories);
@@ -73,10 +73,10 @@ public sealed class ClientLogTests
                 many.TrySetResult();
         });
         await using CoordinatorClient client = new CoordinatorClientBuilder()
-            .AddEndpoint("http://127.0.0.1:1").WithRequestTimeout(Patience).WithLoggerFactory(log).Build();
+            .AddEndpoint("http://127.0.0.1:1").WithRequestTimeout(WaitTimeout).WithLoggerFactory(log).Build();
         using CancellationTokenSource cancellation = new();
         Task read = client.Configuration.GetAsync("a", cancellationToken: cancellation.Token);
-        await many.Task.WaitAsync(Patience);
+        await many.Task.WaitAsync(WaitTimeout);
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read);
         Assert.InRange(log.Lines.Count(line => line.Level == LogLevel.Warning), 1, 2);
@@ -89,7 +89,7 @@ public sealed class ClientLogTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client =
             new CoordinatorClientBuilder().AddEndpoint(silo.Address).WithLoggerFactory(log).Build();
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.False(handle.LostToken.IsCancellationRequested);
     }
 }

@@ -19,14 +19,14 @@ public sealed class ClockJumpTests
     {
         var (holding, _) = _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
-        _host.AnswerKeepAlive(_host.Take());
+        _host.RespondToKeepAlive(_host.Take());
 
         _host.Pass(Instant, Hour);
 
         Assert.True(holding.Session.Lifetime!.IsInDoubt(_host.Now));
         _host.Pass(Instant);
         ClientFrame question = Assert.Single(_host.Sent);
-        _host.AnswerKeepAlive(_host.Take());
+        _host.RespondToKeepAlive(_host.Take());
         Assert.Equal(MachineHost.Validity - Instant, question.KeepAlive is null ? default : holding.Session.Lifetime!.Remaining(_host.Now));
         _host.Disconnect();
         _host.Pass(MachineHost.Validity - 2 * Instant);
@@ -38,7 +38,7 @@ public sealed class ClockJumpTests
     {
         _host.AcquireNow();
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax - Instant);
+        _host.PassTicking(_host.Options.MaxResponse - Instant);
         Assert.Empty(_host.Lost);
         _host.PassTicking(Instant);
         Assert.Single(_host.Lost);
@@ -53,9 +53,9 @@ public sealed class ClockJumpTests
         _host.Pass(MachineHost.Validity / 3);
         ClientFrame before = _host.Take();
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax / 2);
-        _host.AnswerKeepAlive(before);
-        _host.PassTicking(_host.Options.AnswerMax / 2);
+        _host.PassTicking(_host.Options.MaxResponse / 2);
+        _host.RespondToKeepAlive(before);
+        _host.PassTicking(_host.Options.MaxResponse / 2);
         Assert.Single(_host.Lost);
     }
 
@@ -84,12 +84,12 @@ public sealed class ClockJumpTests
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Pass(Instant, Hour);
         ClientFrame question = _host.Take();
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.AnswerKeepAlive(question);
+        _host.RespondToKeepAlive(question);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(frame, _host.Take());
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -101,16 +101,16 @@ public sealed class ClockJumpTests
         AcquireLeaseOperation acquire = new(new AcquireLease { Name = "l", TtlUs = 10_000_000 }, isRenewed);
         object caller = _host.Submit(acquire);
         _host.Connect();
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
         _host.Pass(Instant, Hour);
-        _host.Answer(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
+        _host.Response(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
         Assert.Equal(MachineHost.Validity, lease.Lifetime.Remaining(_host.Now));
         Assert.Empty(_host.Sent);
 
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax);
+        _host.PassTicking(_host.Options.MaxResponse);
         Assert.Equal([lease], _host.LostLeases);
     }
 
@@ -122,8 +122,8 @@ public sealed class ClockJumpTests
         Holding holding = HoldForTwoHours();
 
         _host.Pass(Instant, 3 * Hour);
-        _host.AnswerKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
+        _host.RespondToKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
         LockHolder holder = new() { SessionId = 7, Token = isHeld ? 42 : 43, RemainingUs = (long)Hour.TotalMicroseconds };
         _host.Receive(new ServerFrame
         {
@@ -155,8 +155,8 @@ public sealed class ClockJumpTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], MaxHold = 2 * Hour }, TimeSpan.Zero));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 }

@@ -14,7 +14,7 @@ public sealed class ClusterTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
-        silo.Intercept = (frame, answers) => frame.Cluster is { } request && answers.TryWrite(new ServerFrame
+        silo.Intercept = (frame, responses) => frame.Cluster is { } request && responses.TryWrite(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
             Cluster = request.Describe is not null
@@ -31,12 +31,12 @@ public sealed class ClusterTests
         });
 
         GroupInfo group = await client.Cluster.DescribeAsync();
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(
             () => client.Cluster.RemovePeerAsync(3));
 
         Assert.Equal((2L, 1), (group.LeaderPeerId, group.FailuresTolerated));
         Assert.Equal(new PeerInfo { PeerId = 2, IsVoter = true, State = "leader" }, Assert.Single(group.Peers));
-        Assert.Equal(ErrorCode.QuorumAtRisk, refused.Code);
+        Assert.Equal(ErrorCode.QuorumAtRisk, rejected.Code);
         Assert.Null(client.SessionId);
     }
 
@@ -46,7 +46,7 @@ public sealed class ClusterTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
         List<GrowGroup> sent = [];
-        silo.Intercept = (frame, answers) =>
+        silo.Intercept = (frame, responses) =>
         {
             if (frame.Cluster?.AddPeer is not { } grow)
                 return false;
@@ -57,7 +57,7 @@ public sealed class ClusterTests
             }
             else
             {
-                answers.TryWrite(new ServerFrame
+                responses.TryWrite(new ServerFrame
                 {
                     CorrelationId = frame.CorrelationId,
                     Cluster = new ClusterAnswer { PeerId = 4 },

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests the complete client over real WebSockets against a fake server.</summary>
 public sealed class CoordinatorClientTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private static CoordinatorClient Connect(FakeSilo silo, Action<CoordinatorClientOptions>? configure = null)
     {
@@ -32,7 +32,7 @@ public sealed class CoordinatorClientTests
             thread.UnsafeStart();
         };
         await using CoordinatorClient client = new(options);
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.Equal(4, threads);
     }
 
@@ -40,7 +40,8 @@ public sealed class CoordinatorClientTests
     public async Task Failing_to_start_the_thread_of_one_group_does_not_affect_the_other_groups()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
-        string[] names = [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => Scope.Of(name).In(2) == group))];
+        string[] names =
+            [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => Scope.Of(name).In(2) == group))];
         int loops = 0;
         CoordinatorClientOptions options = new() { Endpoints = [silo.Address] };
         options.StartThread = thread =>
@@ -53,11 +54,11 @@ public sealed class CoordinatorClientTests
 
         // The client loop of group 0 learns that group 1 exists and tries to start a thread for that group, which
         // fails.
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], Patience));
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], WaitTimeout));
 
-        Assert.Equal(ErrorCode.Overloaded, refused.Code);
-        await using LockHandle first = await client.Locks.AcquireAsync(names[0], Patience);
-        await using LockHandle second = await client.Locks.AcquireAsync(names[1], Patience);
+        Assert.Equal(ErrorCode.Overloaded, rejected.Code);
+        await using LockHandle first = await client.Locks.AcquireAsync(names[0], WaitTimeout);
+        await using LockHandle second = await client.Locks.AcquireAsync(names[1], WaitTimeout);
         Assert.True(first.IsHeld);
     }
 
@@ -69,7 +70,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.SessionTtl = TimeSpan.FromSeconds(4);
-            options.RequestTimeout = Patience;
+            options.RequestTimeout = WaitTimeout;
             options.TokenProvider = async cancellationToken =>
             {
                 asked++;
@@ -89,7 +90,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        await using (LockHandle handle = await first.Locks.AcquireAsync("orders/42", Patience))
+        await using (LockHandle handle = await first.Locks.AcquireAsync("orders/42", WaitTimeout))
         {
             Assert.Equal("orders/42", handle.Name);
             Assert.True(handle.FencingToken > 0);
@@ -112,8 +113,8 @@ public sealed class CoordinatorClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         CoordinatorClient client = Connect(silo);
-        LockHandle released = await client.Locks.AcquireAsync("a", Patience);
-        LockHandle kept = await client.Locks.AcquireAsync("b", Patience);
+        LockHandle released = await client.Locks.AcquireAsync("a", WaitTimeout);
+        LockHandle kept = await client.Locks.AcquireAsync("b", WaitTimeout);
         await released.ReleaseAsync();
         await released.ReleaseAsync();
         await released.DisposeAsync();
@@ -125,7 +126,7 @@ public sealed class CoordinatorClientTests
         await kept.ReleaseAsync();
         Assert.Empty(silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
         Assert.Null(client.SessionId);
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Locks.AcquireAsync("a", Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Locks.AcquireAsync("a", WaitTimeout));
     }
 
     [Fact]
@@ -187,7 +188,7 @@ public sealed class CoordinatorClientTests
         new Random(1).NextBytes(value);
         Task<ConfigRevision>[] puts =
             [.. Enumerable.Range(0, 8).Select(i => client.Configuration.PutAsync($"big/{i}", value))];
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         await Task.WhenAll(puts);
         Coordinator.Client.ConfigEntry entry = (await client.Configuration.GetAsync("big/7"))!;
         Assert.True(entry.Value.Span.SequenceEqual(value));
@@ -229,7 +230,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        LockHandle held = await first.Locks.AcquireAsync("a", Patience);
+        LockHandle held = await first.Locks.AcquireAsync("a", WaitTimeout);
         TaskCompletionSource queued = new();
         silo.Intercept = (frame, _) =>
         {
@@ -238,10 +239,10 @@ public sealed class CoordinatorClientTests
             return false;
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan);
-        await queued.Task.WaitAsync(Patience);
+        await queued.Task.WaitAsync(WaitTimeout);
         silo.Break();
         await held.ReleaseAsync();
-        await using LockHandle handle = await waiting.WaitAsync(Patience);
+        await using LockHandle handle = await waiting.WaitAsync(WaitTimeout);
         Assert.True(handle.FencingToken > held.FencingToken);
     }
 
@@ -256,9 +257,9 @@ public sealed class CoordinatorClientTests
             Endpoints = [first.Address, second.Address],
             // The client abandons an unresponsive connection after a quarter of the session TTL.
             SessionTtl = TimeSpan.FromSeconds(12),
-            RequestTimeout = Patience,
+            RequestTimeout = WaitTimeout,
         });
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         first.IsDeaf = true;
         await client.Configuration.PutAsync("k", "v");
         Assert.Equal((1, 1), (first.Accepted, second.Accepted));
@@ -272,10 +273,10 @@ public sealed class CoordinatorClientTests
         silo.IsDeaf = true;
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(1));
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Configuration.GetAsync("k")).WaitAsync(Patience);
+            () => client.Configuration.GetAsync("k")).WaitAsync(WaitTimeout);
         Assert.Contains(silo.Address, e.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan)).WaitAsync(Patience);
+            () => client.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan)).WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -286,7 +287,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(3));
         silo.Intercept = (frame, _) => frame.Command?.PutConfig is not null;
         CoordinatorOutcomeUnknownException e = await Assert.ThrowsAsync<CoordinatorOutcomeUnknownException>(
-            () => client.Configuration.PutAsync("k", "v")).WaitAsync(Patience);
+            () => client.Configuration.PutAsync("k", "v")).WaitAsync(WaitTimeout);
         Assert.Equal(ErrorCode.OutcomeUnknown, e.Code);
     }
 
@@ -300,7 +301,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.Garbage = connection => connection == 1 ? garbage : null;
         await using CoordinatorClient client = Connect(silo, options => options.LoggerFactory = log);
-        await client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
+        await client.Configuration.PutAsync("k", "v").WaitAsync(WaitTimeout);
         Assert.Equal(2, silo.Accepted);
         Assert.Contains(log.Lines, line => line.Id == 4001 && line.Text.Contains("sent an invalid frame", StringComparison.Ordinal));
     }
@@ -312,7 +313,7 @@ public sealed class CoordinatorClientTests
         silo.Garbage = _ => new byte[Limits.MessageBytesMax + 1];
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(4));
         Task<ConfigRevision> put = client.Configuration.PutAsync("k", "v");
-        CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put).WaitAsync(Patience);
+        CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put).WaitAsync(WaitTimeout);
         Assert.Contains("exceeds the limit of 65536 bytes", e.Message, StringComparison.Ordinal);
     }
 
@@ -322,7 +323,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        LockHandle held = await first.Locks.AcquireAsync("a", Patience);
+        LockHandle held = await first.Locks.AcquireAsync("a", WaitTimeout);
         TaskCompletionSource cancelSeen = new();
         TaskCompletionSource queued = new();
         using CancellationTokenSource cancellation = new();
@@ -336,16 +337,16 @@ public sealed class CoordinatorClientTests
             return cancelSeen.TrySetResult();
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan, cancellation.Token);
-        await queued.Task.WaitAsync(Patience);
+        await queued.Task.WaitAsync(WaitTimeout);
         await cancellation.CancelAsync();
         OperationCanceledException e =
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(Patience);
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(WaitTimeout);
         Assert.Equal(cancellation.Token, e.CancellationToken);
 
-        await cancelSeen.Task.WaitAsync(Patience);
+        await cancelSeen.Task.WaitAsync(WaitTimeout);
         await held.ReleaseAsync();
         silo.Break();
-        await using LockHandle? again = await first.Locks.TryAcquireAsync("a", Patience).WaitAsync(Patience);
+        await using LockHandle? again = await first.Locks.TryAcquireAsync("a", WaitTimeout).WaitAsync(WaitTimeout);
         Assert.NotNull(again);
     }
 
@@ -357,7 +358,7 @@ public sealed class CoordinatorClientTests
         ManualTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo, options => options.TimeProvider = time);
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         if (!isKept)
         {
             silo.Look(cluster =>
@@ -369,7 +370,7 @@ public sealed class CoordinatorClientTests
         // The client may detect the clock jump in the background. Delay the server's responses until ValidUntil has
         // been checked.
         TaskCompletionSource looked = new();
-        silo.Intercept = (_, _) => !looked.Task.Wait(Patience);
+        silo.Intercept = (_, _) => !looked.Task.Wait(WaitTimeout);
         time.JumpWall(TimeSpan.FromHours(1));
         Assert.True(handle.ValidUntil < time.GetUtcNow());
         looked.SetResult();
@@ -391,7 +392,7 @@ public sealed class CoordinatorClientTests
             CorrelationId = frame.CorrelationId,
             Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 } },
         });
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         LeaseHandle lease = await client.Leases.AcquireAsync("b", "me", TimeSpan.FromSeconds(10));
         handle.ThrowIfLost();
         lease.ThrowIfLost();
@@ -418,19 +419,19 @@ public sealed class CoordinatorClientTests
                 if (level < LogLevel.Warning || !acquired.Task.IsCompleted || unblock.IsSet)
                     return;
                 blocked.TrySetResult();
-                unblock.Wait(Patience);
+                unblock.Wait(WaitTimeout);
             });
         });
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         acquired.SetResult();
         TaskCompletionSource lost = new();
         using CancellationTokenRegistration registration = handle.LostToken.Register(() => lost.TrySetResult());
         silo.Break();
-        await blocked.Task.WaitAsync(Patience);
-        await lost.Task.WaitAsync(Patience);
+        await blocked.Task.WaitAsync(WaitTimeout);
+        await lost.Task.WaitAsync(WaitTimeout);
         unblock.Set();
-        await handle.ReleaseAsync().WaitAsync(Patience);
-        await using LockHandle next = await client.Locks.AcquireAsync("a", Patience);
+        await handle.ReleaseAsync().WaitAsync(WaitTimeout);
+        await using LockHandle next = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.NotEqual(handle.SessionId, next.SessionId);
     }
 
@@ -439,7 +440,7 @@ public sealed class CoordinatorClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
-        LockHandle old = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle old = await client.Locks.AcquireAsync("a", WaitTimeout);
         silo.Intercept = (frame, writer) =>
         {
             if (frame.Query is not null)
@@ -453,7 +454,7 @@ public sealed class CoordinatorClientTests
             cluster.End(cluster.Sessions[old.SessionId]);
             return 0;
         });
-        await using LockHandle next = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle next = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.True(next.FencingToken > old.FencingToken);
         Assert.NotEqual(old.SessionId, next.SessionId);
         await old.DisposeAsync();
@@ -471,14 +472,14 @@ public sealed class CoordinatorClientTests
             for (int i = 0; i < 50; i++)
             {
                 string name = $"lock/{worker % 30}";
-                await using LockHandle handle = await client.Locks.AcquireAsync(name, Patience);
+                await using LockHandle handle = await client.Locks.AcquireAsync(name, WaitTimeout);
                 tokens.AddOrUpdate(name, handle.FencingToken, (_, last) =>
                 {
                     Assert.True(handle.FencingToken > last);
                     return handle.FencingToken;
                 });
             }
-        }))).WaitAsync(Patience);
+        }))).WaitAsync(WaitTimeout);
         Assert.Equal(1, silo.Accepted);
         Assert.InRange(silo.Messages, 1, 9_000);
         Assert.Empty(silo.Look(cluster => cluster.Held.ToArray()));
@@ -489,14 +490,14 @@ public sealed class CoordinatorClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient other = Connect(silo);
-        LockHandle a = await other.Locks.AcquireAsync("a", Patience);
-        LockHandle b = await other.Locks.AcquireAsync("b", Patience);
+        LockHandle a = await other.Locks.AcquireAsync("a", WaitTimeout);
+        LockHandle b = await other.Locks.AcquireAsync("b", WaitTimeout);
         await using CoordinatorClient client = Connect(silo, options => options.OpenRequestsMax = 2);
 
         // All callers but the first wait in the client's local queue.
-        Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", Patience))];
-        Task<LockHandle> second = client.Locks.AcquireAsync("b", Patience);
-        await (await client.Locks.AcquireAsync("c", Patience)).ReleaseAsync();
+        Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", WaitTimeout))];
+        Task<LockHandle> second = client.Locks.AcquireAsync("b", WaitTimeout);
+        await (await client.Locks.AcquireAsync("c", WaitTimeout)).ReleaseAsync();
         await client.Configuration.PutAsync("k", "v");
 
         await a.ReleaseAsync();
@@ -510,7 +511,7 @@ public sealed class CoordinatorClientTests
     public async Task Invalid_arguments_and_options_are_rejected_before_anything_is_sent()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
-        await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", Patience));
+        await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", WaitTimeout));
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.TryAcquireAsync(""));
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => client.Locks.AcquireAsync("a", TimeSpan.FromSeconds(-1)));
@@ -557,7 +558,7 @@ public sealed class CoordinatorClientTests
         };
         AcquireOptions brief = new() { MaxHold = TimeSpan.FromSeconds(1), Wait = TimeSpan.FromMilliseconds(waitMs) };
 
-        CoordinatorException failure = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("a", brief).WaitAsync(Patience));
+        CoordinatorException failure = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("a", brief).WaitAsync(WaitTimeout));
 
         Assert.Equal((ErrorCode.InvalidHoldTime, 3), (failure.Code, acquires));
         Assert.Contains("Increase MaxHold", failure.Message, StringComparison.Ordinal);
@@ -572,7 +573,7 @@ public sealed class CoordinatorClientTests
             RequestTimeout = TimeSpan.FromMilliseconds(300),
         });
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Locks.TryAcquireAsync("a")).WaitAsync(Patience);
+            () => client.Locks.TryAcquireAsync("a")).WaitAsync(WaitTimeout);
         Assert.Contains("127.0.0.1:1", e.Message, StringComparison.Ordinal);
     }
 }

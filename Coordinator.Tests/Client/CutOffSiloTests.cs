@@ -13,11 +13,12 @@ public sealed class CutOffSiloTests
 
     /// <summary>
     /// Simulates a partitioned server, which serves only serializable reads from its own state. It rejects other
-    /// requests with the error code <see cref="Refusal"/>, or ignores them if that property is <see langword="null"/>.
+    /// requests with the error code <see cref="Rejection"/>, or ignores them if that property is
+    /// <see langword="null"/>.
     /// </summary>
     private sealed class CutOffSilo(MachineHost host)
     {
-        public ErrorCode? Refusal { get; init; }
+        public ErrorCode? Rejection { get; init; }
 
         /// <summary>Serves requests for the given time, or until the client connects to another server.</summary>
         public void ServeFor(TimeSpan time, TimeSpan? readEvery = null)
@@ -29,23 +30,23 @@ public sealed class CutOffSiloTests
             {
                 if (readEvery is not null)
                     host.Submit(Read());
-                AnswerAll();
+                RespondToAll();
                 host.PassTicking(readEvery ?? TimeSpan.FromMilliseconds(50));
             }
         }
 
         private static QueryOperation Read() => new(new Query { Serializable = true, GetConfig = new GetConfig { Key = "k" } });
 
-        private void AnswerAll()
+        private void RespondToAll()
         {
             while (host.Sent.TryDequeue(out ClientFrame? frame))
             {
                 if (frame.Query is { Serializable: true })
                     host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer() });
-                else if (frame.KeepAlive is not null && Refusal is { } refusal)
-                    host.AnswerKeepAlive(frame, refusal);
-                else if (frame.Query is not null && Refusal is { } refused)
-                    host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer { Error = refused } });
+                else if (frame.KeepAlive is not null && Rejection is { } rejection)
+                    host.RespondToKeepAlive(frame, rejection);
+                else if (frame.Query is not null && Rejection is { } rejected)
+                    host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = new QueryAnswer { Error = rejected } });
             }
         }
     }
@@ -53,20 +54,20 @@ public sealed class CutOffSiloTests
     [Theory]
     [InlineData(ErrorCode.NoQuorum)]
     [InlineData(null)]
-    public void The_client_moves_its_session_and_waiting_requests_to_a_server_that_has_a_quorum(ErrorCode? refusal)
+    public void The_client_moves_its_session_and_waiting_requests_to_a_server_that_has_a_quorum(ErrorCode? rejection)
     {
         MachineHost host = new(1024, Two);
         host.AcquireNow("held");
         var (_, waiting, acquire) = host.StartAcquire(Timeout.InfiniteTimeSpan, "awaited");
 
-        new CutOffSilo(host) { Refusal = refusal }.ServeFor(MachineHost.Validity, readEvery: TimeSpan.FromMilliseconds(100));
+        new CutOffSilo(host) { Rejection = rejection }.ServeFor(MachineHost.Validity, readEvery: TimeSpan.FromMilliseconds(100));
 
         Assert.Equal(Two, host.Connects);
         Assert.Empty(host.Lost);
         host.Connect();
-        host.AnswerKeepAlive(host.Take());
+        host.RespondToKeepAlive(host.Take());
         Assert.Equal(acquire, host.TakeNext(frame => frame.Command is not null));
-        host.Answer(acquire, Outcome.Granted, 50);
+        host.Response(acquire, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting]);
         host.PassTicking(TimeSpan.FromSeconds(3));
         Assert.Empty(host.Lost);
@@ -109,10 +110,10 @@ public sealed class CutOffSiloTests
     [Theory]
     [InlineData(ErrorCode.NoQuorum)]
     [InlineData(null)]
-    public void While_no_server_has_a_quorum_the_client_switches_servers_with_increasing_backoff(ErrorCode? refusal)
+    public void While_no_server_has_a_quorum_the_client_switches_servers_with_increasing_backoff(ErrorCode? rejection)
     {
         StreamHost watch = new(5, false, Two);
-        CutOffSilo silos = new(watch.Host) { Refusal = refusal };
+        CutOffSilo silos = new(watch.Host) { Rejection = rejection };
         List<TimeSpan> stays = [];
         for (int i = 0; i < 16; i++)
         {
@@ -158,7 +159,7 @@ public sealed class CutOffSiloTests
         {
             MachineHost host = new(0, 0, Two, seed: seed);
             host.AcquireNow();
-            new CutOffSilo(host) { Refusal = ErrorCode.NoQuorum }.ServeFor(MachineHost.Validity);
+            new CutOffSilo(host) { Rejection = ErrorCode.NoQuorum }.ServeFor(MachineHost.Validity);
             return host.Now.Monotonic;
         })];
         Assert.True(left.Max() - left.Min() > TimeSpan.FromMilliseconds(500));
@@ -182,7 +183,7 @@ public sealed class CutOffSiloTests
     {
         MachineHost host = new(1024, Two);
         host.AcquireNow();
-        new CutOffSilo(host) { Refusal = ErrorCode.Overloaded }.ServeFor(TimeSpan.FromSeconds(9));
+        new CutOffSilo(host) { Rejection = ErrorCode.Overloaded }.ServeFor(TimeSpan.FromSeconds(9));
         Assert.Single(host.Connects);
     }
 

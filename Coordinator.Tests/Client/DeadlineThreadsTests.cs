@@ -4,19 +4,19 @@ namespace Coordinator.Tests.Client;
 
 public sealed class DeadlineThreadsTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Tokens_are_canceled_even_if_callbacks_block_and_no_more_threads_can_be_started(int threadsMax)
+    public async Task Tokens_are_canceled_even_if_callbacks_block_and_no_more_threads_can_be_started(int maxThreads)
     {
         using ManualResetEventSlim unblock = new();
         int started = 0;
         DeadlineThreads threads = new(thread =>
         {
-            if (started == threadsMax)
+            if (started == maxThreads)
                 throw new InsufficientMemoryException("There is none left.");
             started++;
             thread.UnsafeStart();
@@ -29,9 +29,9 @@ public sealed class DeadlineThreadsTests
         }
 
         foreach (CancellationTokenSource source in sources)
-            await Task.Factory.StartNew(() => DeadlineThreads.AwaitCancelled(source), TaskCreationOptions.LongRunning).WaitAsync(Patience);
+            await Task.Factory.StartNew(() => DeadlineThreads.AwaitCancelled(source), TaskCreationOptions.LongRunning).WaitAsync(WaitTimeout);
 
-        Assert.Equal(threadsMax, started);
+        Assert.Equal(maxThreads, started);
         unblock.Set();
     }
 }

@@ -24,7 +24,7 @@ public sealed class DeadlockTests
         object first = Acquire(_a, "y", true);
         object second = Acquire(_b, "x", true);
         Assert.False(_a.Completed.ContainsKey(first));
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Refused>(_b.Completed[second]).Code);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_b.Completed[second]).Code);
     }
 
     [Fact]
@@ -39,7 +39,8 @@ public sealed class DeadlockTests
         long a = _a.Opened[0].Id;
         long b = _b.Opened[0].Id;
         Assert.Equal(
-            $"This client is waiting for \"x\" behind session {a}, which is waiting for \"y\" behind session {b}, which is waiting for \"z\" behind this client.",
+            $"This client is waiting for \"x\" behind session {a}, which is waiting for \"y\" behind session {b}, "
+            + $"which is waiting for \"z\" behind this client.",
             found.Cycle);
         Assert.False(_c.Completed.ContainsKey(waiting[2]));
     }
@@ -79,17 +80,17 @@ public sealed class DeadlockTests
         Assert.False(_a.Completed.ContainsKey(nested));
         _a.Cancel(_last!);
 
-        object refused = Acquire(_a, "x", true);
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Refused>(_a.Completed[refused]).Code);
+        object rejected = Acquire(_a, "x", true);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_a.Completed[rejected]).Code);
     }
 
-    private void Hold(MachineHost host, string name, bool refusesDeadlock = false) =>
-        Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, refusesDeadlock)]);
+    private void Hold(MachineHost host, string name, bool rejectsDeadlock = false) =>
+        Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 
-    private object Acquire(MachineHost host, string name, bool refusesDeadlock = false, HoldingKind kind = HoldingKind.Lock)
+    private object Acquire(MachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock)
     {
         _last = new AcquireOperation(
-            new AcquireRequest { Kind = kind, Names = [name], RefusesDeadlock = refusesDeadlock }, Timeout.InfiniteTimeSpan);
+            new AcquireRequest { Kind = kind, Names = [name], RejectsDeadlock = rejectsDeadlock }, Timeout.InfiniteTimeSpan);
         object caller = host.Submit(_last);
         if (host.Opened.Count == 0)
             host.Connect();
@@ -117,16 +118,16 @@ public sealed class DeadlockTests
                 create.Nonce = ByteString.CopyFrom([.. Enumerable.Repeat(++_sessions, 16)]);
             if (frame.KeepAlive is not null)
             {
-                host.AnswerKeepAlive(frame);
+                host.RespondToKeepAlive(frame);
             }
             else if (frame.Query is not null)
             {
-                QueryAnswer answer = StateQueries.Answer(_group.State, frame.Query, _group.State.LogTimeUs);
-                host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
+                QueryAnswer response = StateQueries.Response(_group.State, frame.Query, _group.State.LogTimeUs);
+                host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
             }
             else if (_group.Apply(frame.Command).Result is { Outcome: not Outcome.Queued } result)
             {
-                host.Answer(frame, result);
+                host.Response(frame, result);
             }
         }
     }

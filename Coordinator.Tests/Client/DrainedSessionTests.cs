@@ -85,11 +85,11 @@ public sealed class DrainedSessionTests
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(8, again.Command.SessionId);
-        _host.Answer(again, Outcome.Granted, 50);
+        _host.Response(again, Outcome.Granted, 50);
 
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Lost);
@@ -101,11 +101,11 @@ public sealed class DrainedSessionTests
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
         _host.Submit(MakePut());
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
 
-        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal(7, _host.Take(Command.OperationOneofCase.PutConfig).Command.SessionId);
         Assert.Equal(7, Acquire(new AcquireRequest { Names = ["c"] }));
     }
@@ -129,17 +129,17 @@ public sealed class DrainedSessionTests
     private void Drain()
     {
         _host.Submit(new AcquireOperation("one too many", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
     }
 
     private void EndWait(object waiting, ClientFrame acquire)
     {
-        _host.Answer(acquire, Outcome.Granted, 42);
+        _host.Response(acquire, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[waiting]).Holding;
         _host.Submit(new ReleaseOperation(holding));
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
     }
 
     /// <summary>Acquires the resource. The fake grant uses the session id as its token.</summary>
@@ -149,7 +149,7 @@ public sealed class DrainedSessionTests
         object caller = _host.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(5)));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         long session = frame.Command.SessionId;
-        _host.Answer(frame, Outcome.Granted, token: session);
+        _host.Response(frame, Outcome.Granted, token: session);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         return session;
     }
@@ -158,7 +158,7 @@ public sealed class DrainedSessionTests
     {
         _host.Submit(MakePut(isBound, isTransacted));
         ClientFrame frame = _host.Take();
-        _host.Answer(frame, Outcome.Done);
+        _host.Response(frame, Outcome.Done);
         return frame;
     }
 

@@ -13,7 +13,8 @@ public sealed class DroppedHandleAnalyzerTests
     [
         .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
             .Where(file => Path.GetFileName(file) is var name
-                && (name.StartsWith("System.", StringComparison.Ordinal) || name is "netstandard.dll" or "Coordinator.Client.dll" or "Coordinator.Contracts.dll"))
+                && (name.StartsWith("System.", StringComparison.Ordinal)
+                    || name is "netstandard.dll" or "Coordinator.Client.dll" or "Coordinator.Contracts.dll"))
             .Select(file => MetadataReference.CreateFromFile(file)),
     ];
 

@@ -53,29 +53,29 @@ internal sealed class FakeCluster(int group = 0)
     }
 
     /// <summary>
-    /// Executes a command at most once. The <paramref name="answer"/> callback is called immediately or, for a queued
+    /// Executes a command at most once. The <paramref name="response"/> callback is called immediately or, for a queued
     /// acquire request, when its wait ends.
     /// </summary>
-    public void Execute(Command command, Action<CommandAnswer> answer)
+    public void Execute(Command command, Action<CommandAnswer> response)
     {
         Index++;
         if (command.OperationCase == Command.OperationOneofCase.CreateSession)
         {
-            answer(Answer(Create(command.CreateSession)));
+            response(Response(Create(command.CreateSession)));
             return;
         }
         if (!Sessions.TryGetValue(command.SessionId, out FakeSession? session))
         {
-            answer(Answer(Result(Outcome.None, ErrorCode.SessionNotFound)));
+            response(Response(Result(Outcome.None, ErrorCode.SessionNotFound)));
             return;
         }
         session.Forget(command.AnsweredBelow);
         if (command.RequestId < session.AnsweredBelow)
         {
-            answer(Answer(Result(Outcome.None, ErrorCode.RequestIdStale)));
+            response(Response(Result(Outcome.None, ErrorCode.RequestIdStale)));
             return;
         }
-        session.Listen(command.RequestId, result => answer(Answer(result)));
+        session.Listen(command.RequestId, result => response(Response(result)));
         if (!session.Begin(command.RequestId, command))
             return;
         Executed++;
@@ -85,14 +85,14 @@ internal sealed class FakeCluster(int group = 0)
 
     public QueryAnswer Read(Query query)
     {
-        QueryAnswer answer = new() { Position = new Position { Group = group, Term = 1, Index = Index, Revision = _revision } };
+        QueryAnswer response = new() { Position = new Position { Group = group, Term = 1, Index = Index, Revision = _revision } };
         switch (query.QueryCase)
         {
             case Query.QueryOneofCase.GetConfig when _entries.TryGetValue(query.GetConfig.Key, out var entry):
-                answer.Entries.Add(entry);
+                response.Entries.Add(entry);
                 break;
             case Query.QueryOneofCase.GetConfig:
-                answer.Error = ErrorCode.KeyNotFound;
+                response.Error = ErrorCode.KeyNotFound;
                 break;
             case Query.QueryOneofCase.ListConfig:
                 ListConfig list = query.ListConfig;
@@ -100,23 +100,23 @@ internal sealed class FakeCluster(int group = 0)
                     entry.Key.StartsWith(list.Prefix, StringComparison.Ordinal)
                     && string.CompareOrdinal(entry.Key, list.AfterKey) > 0)];
                 int page = Math.Min(2, list.Limit);
-                answer.Entries.AddRange(found.Take(page));
-                answer.More = found.Length > page;
+                response.Entries.AddRange(found.Take(page));
+                response.More = found.Length > page;
                 break;
             case Query.QueryOneofCase.ListLocks:
                 ListLocks locks = query.ListLocks;
                 string[] names = [.. _locks.Where(pair => pair.Value.Holder != 0
                     && pair.Key.StartsWith(locks.Prefix, StringComparison.Ordinal)
                     && string.CompareOrdinal(pair.Key, locks.AfterName) > 0).Select(pair => pair.Key)];
-                answer.Locks.AddRange(names.Take(2).Select(name => new LockInfo { Name = name }));
-                answer.More = names.Length > 2;
+                response.Locks.AddRange(names.Take(2).Select(name => new LockInfo { Name = name }));
+                response.More = names.Length > 2;
                 break;
             case Query.QueryOneofCase.ListSessions:
-                answer.Sessions.AddRange(Sessions.Keys.Where(id => id > query.ListSessions.AfterSessionId)
+                response.Sessions.AddRange(Sessions.Keys.Where(id => id > query.ListSessions.AfterSessionId)
                     .Select(id => new SessionInfo { SessionId = id }));
                 break;
         }
-        return answer;
+        return response;
     }
 
     public void End(FakeSession session)
@@ -210,7 +210,7 @@ internal sealed class FakeCluster(int group = 0)
         }
         // The cancel request arrived before the acquire request that it cancels, so that acquire request must never be
         // executed.
-        return session.TryRefuse(cancel.RequestId, Result(Outcome.Cancelled))
+        return session.TryReject(cancel.RequestId, Result(Outcome.Cancelled))
             ? Result(Outcome.Cancelled)
             : Result(Outcome.None, ErrorCode.NotWaiting);
     }
@@ -252,7 +252,7 @@ internal sealed class FakeCluster(int group = 0)
         return held;
     }
 
-    private CommandAnswer Answer(CommandResult result) => new()
+    private CommandAnswer Response(CommandResult result) => new()
     {
         Position = new Position { Group = group, Term = 1, Index = Index, Revision = _revision },
         Result = result,
@@ -304,11 +304,11 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
     /// Registers a response callback. Every copy of a request gets a response on its own connection, because retries
     /// can overtake each other.
     /// </summary>
-    public void Listen(long requestId, Action<CommandResult> answer)
+    public void Listen(long requestId, Action<CommandResult> response)
     {
         if (!_listeners.TryGetValue(requestId, out List<Action<CommandResult>>? listeners))
             _listeners.Add(requestId, listeners = []);
-        listeners.Add(answer);
+        listeners.Add(response);
     }
 
     /// <summary>Records the start of a request.</summary>
@@ -326,26 +326,26 @@ internal sealed class FakeSession(long id, ByteString nonce, TimeSpan ttl)
         }
         Assert.Equal(_bytes.GetValueOrDefault(requestId, bytes), bytes);
         if (known is not null)
-            Tell(requestId, known);
+            Report(requestId, known);
         return false;
     }
 
     /// <summary>Stores <paramref name="result"/> as the result of a request id that has not been seen yet.</summary>
-    public bool TryRefuse(long requestId, CommandResult result) =>
+    public bool TryReject(long requestId, CommandResult result) =>
         requestId >= AnsweredBelow && _results.TryAdd(requestId, result);
 
     public void Finish(long requestId, CommandResult result)
     {
         if (_results.ContainsKey(requestId))
             _results[requestId] = result;
-        Tell(requestId, result);
+        Report(requestId, result);
     }
 
-    private void Tell(long requestId, CommandResult result)
+    private void Report(long requestId, CommandResult result)
     {
         if (!_listeners.Remove(requestId, out List<Action<CommandResult>>? listeners))
             return;
-        foreach (Action<CommandResult> answer in listeners)
-            answer(result);
+        foreach (Action<CommandResult> response in listeners)
+            response(result);
     }
 }

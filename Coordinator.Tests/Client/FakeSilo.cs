@@ -183,8 +183,8 @@ internal sealed class FakeSilo : IAsyncDisposable
                     outgoing.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, KeepAlive = alive });
                     break;
                 case ClientFrame.BodyOneofCase.Command:
-                    cluster.Execute(frame.Command, answer =>
-                        outgoing.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = answer }));
+                    cluster.Execute(frame.Command, response =>
+                        outgoing.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = response }));
                     break;
                 case ClientFrame.BodyOneofCase.Query:
                     QueryAnswer read = cluster.Read(frame.Query);

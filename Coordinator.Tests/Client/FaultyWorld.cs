@@ -63,7 +63,7 @@ internal sealed class FaultyWorld
         Cluster.Advance(Now);
     }
 
-    public TimeSpan Delay(double millisecondsMax) => TimeSpan.FromMilliseconds(Random.NextDouble() * millisecondsMax);
+    public TimeSpan Delay(double maxMilliseconds) => TimeSpan.FromMilliseconds(Random.NextDouble() * maxMilliseconds);
 
     public bool Happens(double probability) => !IsCalm && Random.NextDouble() < probability;
 }
@@ -101,14 +101,14 @@ internal sealed class FaultyClient
     /// The locks that the callers of this client believe they hold. They were granted and have not been released or
     /// reported as lost.
     /// </summary>
-    public HashSet<Holding> Believed { get; } = [];
+    public HashSet<Holding> PresenceCacheDuration { get; } = [];
 
     /// <summary>
-    /// The locks in <see cref="Believed"/> whose session deadline has not passed yet, which the client would therefore
-    /// report as held.
+    /// The locks in <see cref="PresenceCacheDuration"/> whose session deadline has not passed yet, which the client
+    /// would therefore report as held.
     /// </summary>
     public IEnumerable<Holding> Certain =>
-        Believed.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
+        PresenceCacheDuration.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
 
     public Dictionary<object, Completion> Completed { get; } = [];
 
@@ -126,7 +126,7 @@ internal sealed class FaultyClient
 
     public void Release(Holding holding)
     {
-        if (Believed.Remove(holding))
+        if (PresenceCacheDuration.Remove(holding))
             Submit(new ReleaseOperation(holding), new object());
     }
 
@@ -171,14 +171,14 @@ internal sealed class FaultyClient
                 break;
             case ClientEffect.SessionLost lost:
                 _lost.Add(lost.Session);
-                Believed.RemoveWhere(holding => holding.Session == lost.Session);
+                PresenceCacheDuration.RemoveWhere(holding => holding.Session == lost.Session);
                 break;
             case ClientEffect.Completed completed:
                 Completed.Add(completed.Caller, completed.Completion);
                 if (completed.Completion is Completion.Acquired acquired)
                 {
                     Assert.DoesNotContain(acquired.Holding.Session, _lost);
-                    Believed.Add(acquired.Holding);
+                    PresenceCacheDuration.Add(acquired.Holding);
                 }
                 OnCompleted(completed.Caller, completed.Completion);
                 break;
@@ -232,23 +232,23 @@ internal sealed class FaultyClient
                 });
                 break;
             case ClientFrame.BodyOneofCase.Command when _world.Happens(0.05):
-                Refuse(link, frame, ErrorCode.NoQuorum);
+                Reject(link, frame, ErrorCode.NoQuorum);
                 break;
             case ClientFrame.BodyOneofCase.Command when _world.Happens(0.05):
-                Refuse(link, frame, ErrorCode.OutcomeUnknown);
+                Reject(link, frame, ErrorCode.OutcomeUnknown);
                 _world.Cluster.Execute(frame.Command, _ => { });
                 break;
             case ClientFrame.BodyOneofCase.Command:
-                _world.Cluster.Execute(frame.Command, answer => ToClient(link, new ServerFrame
+                _world.Cluster.Execute(frame.Command, response => ToClient(link, new ServerFrame
                 {
                     CorrelationId = frame.CorrelationId,
-                    Command = answer,
+                    Command = response,
                 }));
                 break;
         }
     }
 
-    private void Refuse(int link, ClientFrame frame, ErrorCode error) => ToClient(link, new ServerFrame
+    private void Reject(int link, ClientFrame frame, ErrorCode error) => ToClient(link, new ServerFrame
     {
         CorrelationId = frame.CorrelationId,
         Command = new CommandAnswer { Result = new CommandResult { Error = error } },

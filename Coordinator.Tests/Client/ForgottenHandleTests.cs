@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class ForgottenHandleTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Theory]
     [InlineData("lock")]
@@ -28,9 +28,10 @@ public sealed class ForgottenHandleTests
 
         await CollectUntilAsync(() => lost.IsCancellationRequested);
 
-        await AcquireAsync(cluster.CreateClient("next"), kind).WaitAsync(Patience);
+        await AcquireAsync(cluster.CreateClient("next"), kind).WaitAsync(WaitTimeout);
         Assert.Contains(log.Lines, line => line.Level == LogLevel.Warning
-            && line.Text.Contains("\"a\"", StringComparison.Ordinal) && line.Text.Contains("garbage-collected without being disposed", StringComparison.Ordinal));
+            && line.Text.Contains("\"a\"", StringComparison.Ordinal)
+            && line.Text.Contains("garbage-collected without being disposed", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -75,7 +76,7 @@ public sealed class ForgottenHandleTests
         long since = Stopwatch.GetTimestamp();
         while (!isDone())
         {
-            Assert.True(Stopwatch.GetElapsedTime(since) < Patience, "The forgotten handle was not released in time.");
+            Assert.True(Stopwatch.GetElapsedTime(since) < WaitTimeout, "The forgotten handle was not released in time.");
             GC.Collect();
             GC.WaitForPendingFinalizers();
             // Yield, so that the test continues on a new call stack that holds no reference to the handle.

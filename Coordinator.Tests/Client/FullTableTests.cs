@@ -32,7 +32,7 @@ public sealed class FullTableTests
 
         Assert.All(released, caller => Assert.IsType<Completion.Released>(client.Completed[caller]));
         Assert.Equal(1, cluster.Group.State.HoldingCount);
-        Assert.Equal(0, cluster.Refusals);
+        Assert.Equal(0, cluster.Rejections);
         Assert.False(client.Completed.ContainsKey(standby));
         cluster.Submit(leader, new ReleaseOperation(Assert.IsType<Completion.Acquired>(leader.Completed[leads]).Holding));
         Assert.IsType<Completion.Acquired>(client.Completed[standby]);

@@ -9,7 +9,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     private const string OfGroup0 = "users/1";
     private const string OfGroup1 = "orders/1";
     private const string OfGroup2 = "a/1";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private FakeSilo _silo = null!;
     private CoordinatorClient _client = null!;
@@ -31,10 +31,10 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task Each_request_is_routed_to_its_group_over_a_connection_that_is_opened_on_first_use()
     {
-        await using LockHandle first = await _client.Locks.AcquireAsync(OfGroup0, Patience);
+        await using LockHandle first = await _client.Locks.AcquireAsync(OfGroup0, WaitTimeout);
         Assert.Equal(1, _silo.Accepted);
-        await using LockHandle second = await _client.Locks.AcquireAsync(OfGroup1, Patience);
-        await using LockHandle third = await _client.Locks.AcquireAsync("orders/2", Patience);
+        await using LockHandle second = await _client.Locks.AcquireAsync(OfGroup1, WaitTimeout);
+        await using LockHandle third = await _client.Locks.AcquireAsync("orders/2", WaitTimeout);
         Assert.Equal(2, _silo.Accepted);
         Assert.Equal(2, (await _client.Configuration.PutAsync(OfGroup2, "x")).Group);
         Assert.Equal(3, _silo.Accepted);
@@ -50,20 +50,20 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     [Fact]
     public async Task An_upgradeable_lock_is_rejected_by_older_servers_with_advice_to_confirm_the_cluster_upgrade()
     {
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(
-            () => _client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(OfGroup1, Patience));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Code);
-        Assert.Contains("confirm the upgrade", refused.Message, StringComparison.Ordinal);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(
+            () => _client.ReaderWriterLocks.AcquireUpgradeableReadLockAsync(OfGroup1, WaitTimeout));
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Code);
+        Assert.Contains("confirm the upgrade", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Requests_made_before_the_group_count_is_known_are_forwarded_in_order()
     {
         await using CoordinatorClient other = new(_silo.Address);
-        await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, Patience);
+        await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, WaitTimeout);
         TaskCompletionSource asked = new();
-        _silo.Intercept = (frame, _) => frame.Hello is not null && !asked.Task.Wait(Patience);
-        Task<LockHandle>[] waiting = [.. Enumerable.Range(0, 20).Select(_ => _client.Locks.AcquireAsync(OfGroup1, Patience))];
+        _silo.Intercept = (frame, _) => frame.Hello is not null && !asked.Task.Wait(WaitTimeout);
+        Task<LockHandle>[] waiting = [.. Enumerable.Range(0, 20).Select(_ => _client.Locks.AcquireAsync(OfGroup1, WaitTimeout))];
         asked.SetResult();
         await theirs.ReleaseAsync();
         long last = 0;
@@ -80,7 +80,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_call_that_was_forwarded_to_its_group_can_be_canceled()
     {
         await using CoordinatorClient other = new(_silo.Address);
-        await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, Patience);
+        await using LockHandle theirs = await other.Locks.AcquireAsync(OfGroup1, WaitTimeout);
         TaskCompletionSource acquireSeen = new();
         TaskCompletionSource<int> cancelSeen = new();
         _silo.Intercept = (frame, _) =>
@@ -92,17 +92,17 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
             return false;
         };
         using CancellationTokenSource cancelling = new();
-        Task<LockHandle> waiting = _client.Locks.AcquireAsync(OfGroup1, Patience, cancelling.Token);
-        await acquireSeen.Task.WaitAsync(Patience);
+        Task<LockHandle> waiting = _client.Locks.AcquireAsync(OfGroup1, WaitTimeout, cancelling.Token);
+        await acquireSeen.Task.WaitAsync(WaitTimeout);
         await cancelling.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
-        Assert.Equal(1, await cancelSeen.Task.WaitAsync(Patience));
+        Assert.Equal(1, await cancelSeen.Task.WaitAsync(WaitTimeout));
     }
 
     [Fact]
     public async Task A_call_can_be_canceled_at_any_point_while_it_is_routed_to_its_group()
     {
-        await using LockHandle theirs = await _client.Locks.AcquireAsync(OfGroup1, Patience);
+        await using LockHandle theirs = await _client.Locks.AcquireAsync(OfGroup1, WaitTimeout);
         for (int i = 0; i < 50; i++)
         {
             TaskCompletionSource greeted = new();
@@ -115,10 +115,10 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
             await using CoordinatorClient client = new(_silo.Address);
             using CancellationTokenSource cancelling = new();
             Task<LockHandle> waiting = client.Locks.AcquireAsync(OfGroup1, Timeout.InfiniteTimeSpan, cancelling.Token);
-            await greeted.Task.WaitAsync(Patience);
+            await greeted.Task.WaitAsync(WaitTimeout);
             Thread.SpinWait(i * 2000);
             await cancelling.CancelAsync();
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting.WaitAsync(Patience));
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting.WaitAsync(WaitTimeout));
         }
     }
 
@@ -126,25 +126,25 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     public async Task A_watch_that_is_the_first_request_is_routed_to_its_group_and_receives_all_changes()
     {
         TaskCompletionSource<int> abandoned = new();
-        _silo.Intercept = (frame, answers) =>
+        _silo.Intercept = (frame, responses) =>
         {
             if (frame.Abandon is not null)
                 abandoned.TrySetResult(frame.Group);
-            return frame.Watch is not null && answers.TryWrite(new ServerFrame
+            return frame.Watch is not null && responses.TryWrite(new ServerFrame
             {
                 CorrelationId = frame.CorrelationId,
                 WatchPage = StreamHost.PageOf(1, 8, StreamHost.Put(5, "orders/a"), StreamHost.Put(7, "orders/b")),
             });
         };
-        List<string> told = [];
+        List<string> reported = [];
         await foreach (ConfigUpdate update in _client.Configuration.WatchPrefixAsync("orders/", new() { FromRevision = 5 }))
         {
-            told.Add(update.Changes[0].Key);
-            if (told.Count == 2)
+            reported.Add(update.Changes[0].Key);
+            if (reported.Count == 2)
                 break;
         }
-        Assert.Equal(["orders/a", "orders/b"], told);
-        Assert.Equal(1, await abandoned.Task.WaitAsync(Patience));
+        Assert.Equal(["orders/a", "orders/b"], reported);
+        Assert.Equal(1, await abandoned.Task.WaitAsync(WaitTimeout));
     }
 
     [Theory]
@@ -153,11 +153,11 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     public async Task Requests_that_span_groups_are_rejected_before_anything_is_sent(bool isConnected)
     {
         List<ClientFrame> sent = [];
-        _silo.Intercept = (frame, answers) =>
+        _silo.Intercept = (frame, responses) =>
         {
             if (frame.Hello is null)
                 sent.Add(frame);
-            return frame.Command?.Transaction is not null && answers.TryWrite(new ServerFrame
+            return frame.Command?.Transaction is not null && responses.TryWrite(new ServerFrame
             {
                 CorrelationId = frame.CorrelationId,
                 Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Done } },
@@ -166,21 +166,21 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         if (isConnected)
             Assert.Equal(3, await _client.Cluster.CountGroupsAsync());
 
-        CoordinatorException refused = await RefusedAsync(() => _client.Locks.AcquireAllAsync([OfGroup0, OfGroup1], Patience));
-        Assert.Contains("namespace", refused.Message);
-        Assert.Contains($"\"{OfGroup0}\", \"{OfGroup1}\"", refused.Message);
-        await RefusedAsync(() => _client.Configuration.Transaction()
+        CoordinatorException rejected = await RejectedAsync(() => _client.Locks.AcquireAllAsync([OfGroup0, OfGroup1], WaitTimeout));
+        Assert.Contains("namespace", rejected.Message);
+        Assert.Contains($"\"{OfGroup0}\", \"{OfGroup1}\"", rejected.Message);
+        await RejectedAsync(() => _client.Configuration.Transaction()
             .If(Check.Missing(OfGroup0)).Then(Step.Put(OfGroup1, "x")).ExecuteAsync());
-        await RefusedAsync(() => _client.Configuration.Transaction()
+        await RejectedAsync(() => _client.Configuration.Transaction()
             .Then(Step.Get(OfGroup1), Step.DeletePrefix("ord")).ExecuteAsync());
-        await RefusedAsync(() => _client.Configuration.SnapshotAsync("ord"));
-        await RefusedAsync(() => _client.Configuration.CountAsync());
-        await RefusedAsync(() => _client.Configuration.RollBackAsync("", 1));
-        await RefusedAsync(() => _client.Configuration.CompactAsync(1), ErrorCode.InvalidRequest);
-        await RefusedAsync(() => _client.Configuration.CompactAsync(1, group: 3), ErrorCode.InvalidRequest);
-        await RefusedAsync(() => ToListAsync(_client.Configuration.WatchPrefixAsync("ord"), update => update));
-        await RefusedAsync(() => _client.Sessions.DescribeAsync(1), ErrorCode.InvalidRequest);
-        await RefusedAsync(() => _client.Sessions.CreateAsync(), ErrorCode.InvalidRequest);
+        await RejectedAsync(() => _client.Configuration.SnapshotAsync("ord"));
+        await RejectedAsync(() => _client.Configuration.CountAsync());
+        await RejectedAsync(() => _client.Configuration.RollBackAsync("", 1));
+        await RejectedAsync(() => _client.Configuration.CompactAsync(1), ErrorCode.InvalidRequest);
+        await RejectedAsync(() => _client.Configuration.CompactAsync(1, group: 3), ErrorCode.InvalidRequest);
+        await RejectedAsync(() => ToListAsync(_client.Configuration.WatchPrefixAsync("ord"), update => update));
+        await RejectedAsync(() => _client.Sessions.DescribeAsync(1), ErrorCode.InvalidRequest);
+        await RejectedAsync(() => _client.Sessions.CreateAsync(), ErrorCode.InvalidRequest);
         Assert.Empty(sent);
 
         await _client.Configuration.Transaction()
@@ -193,8 +193,8 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     {
         LockHandle[] held =
         [
-            await _client.Locks.AcquireAsync(OfGroup0, Patience), await _client.Locks.AcquireAsync(OfGroup1, Patience),
-            await _client.Locks.AcquireAsync(OfGroup2, Patience),
+            await _client.Locks.AcquireAsync(OfGroup0, WaitTimeout), await _client.Locks.AcquireAsync(OfGroup1, WaitTimeout),
+            await _client.Locks.AcquireAsync(OfGroup2, WaitTimeout),
         ];
         Assert.Equal(held[0].SessionId, held[1].SessionId);
         TaskCompletionSource lost = new();
@@ -203,7 +203,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         {
             SessionEnded = new SessionEnded { SessionId = held[1].SessionId, Group = 1, Reason = "expired" },
         });
-        await lost.Task.WaitAsync(Patience);
+        await lost.Task.WaitAsync(WaitTimeout);
 
         // Wait for a response from each of the other two groups. The responses arrive after the SessionEnded frame, so
         // the client has then processed that frame on every connection.
@@ -218,10 +218,10 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     {
         CoordinatorSession session = await _client.Sessions.CreateAsync(inNamespace: "orders");
         Assert.Equal(1, session.Group);
-        await using LockHandle handle = await session.Locks.AcquireAsync(OfGroup1, Patience);
-        CoordinatorException refused = await RefusedAsync(() => session.Locks.AcquireAsync(OfGroup0, Patience));
-        Assert.Contains("Create a session for the request's namespace", refused.Message);
-        await RefusedAsync(() => session.Configuration.PutAsync(OfGroup2, "x"));
+        await using LockHandle handle = await session.Locks.AcquireAsync(OfGroup1, WaitTimeout);
+        CoordinatorException rejected = await RejectedAsync(() => session.Locks.AcquireAsync(OfGroup0, WaitTimeout));
+        Assert.Contains("Create a session for the request's namespace", rejected.Message);
+        await RejectedAsync(() => session.Configuration.PutAsync(OfGroup2, "x"));
         await Assert.ThrowsAsync<ArgumentException>(() => _client.Sessions.CreateAsync(inNamespace: "orders/1"));
         await session.DisposeAsync();
         Assert.True(handle.LostToken.IsCancellationRequested);
@@ -234,7 +234,7 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         string[] names = ["a/1", "a/2", "a/3", "app/1", "orders/1", "orders/2", "orders/3", "users/1"];
         List<LockHandle> held = [];
         foreach (string name in names.Reverse())
-            held.Add(await _client.Locks.AcquireAsync(name, Patience));
+            held.Add(await _client.Locks.AcquireAsync(name, WaitTimeout));
         Assert.Equal(names, await ToListAsync(_client.Locks.ListAsync(), listed => listed.Name));
         Assert.Equal(names[..4], await ToListAsync(_client.Locks.ListAsync("a"), listed => listed.Name));
         Assert.Equal(names[4..7], await ToListAsync(_client.Locks.ListAsync("orders/"), listed => listed.Name));
@@ -245,13 +245,13 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
     public async Task Disposing_the_client_closes_its_session_in_every_group()
     {
         LockHandle[] held =
-            [await _client.Locks.AcquireAsync(OfGroup0, Patience), await _client.Locks.AcquireAsync(OfGroup2, Patience)];
+            [await _client.Locks.AcquireAsync(OfGroup0, WaitTimeout), await _client.Locks.AcquireAsync(OfGroup2, WaitTimeout)];
         await _client.DisposeAsync();
         Assert.All(held, handle => Assert.True(handle.LostToken.IsCancellationRequested));
         Assert.Empty(_silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
         Assert.Empty(_silo.Look(cluster => cluster.Sessions.Keys.ToArray(), group: 2));
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup1, Patience));
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup0, Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup1, WaitTimeout));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => _client.Locks.AcquireAsync(OfGroup0, WaitTimeout));
     }
 
     [Fact]
@@ -264,17 +264,17 @@ public sealed class GroupsTests : IAsyncLifetime, IAsyncDisposable
         });
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Cluster.CountGroupsAsync());
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => ToListAsync(client.Locks.ListAsync(), listed => listed));
-        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAllAsync([OfGroup0, OfGroup1], Patience));
+        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Locks.AcquireAllAsync([OfGroup0, OfGroup1], WaitTimeout));
     }
 
     private string[] Held(int group) => _silo.Look(cluster => cluster.Held.Select(held => held.Name).ToArray(), group);
 
-    private static async Task<CoordinatorException> RefusedAsync(
+    private static async Task<CoordinatorException> RejectedAsync(
         Func<Task> asked, ErrorCode code = ErrorCode.SpansGroups)
     {
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(asked);
-        Assert.Equal(code, refused.Code);
-        return refused;
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(asked);
+        Assert.Equal(code, rejected.Code);
+        return rejected;
     }
 
     private static async Task<List<TResult>> ToListAsync<T, TResult>(IAsyncEnumerable<T> items, Func<T, TResult> select)

@@ -18,8 +18,8 @@ public sealed class HandleTests
         LeadershipHandle leads = await first.Elections.CampaignAsync("e", "first");
         Task<LeadershipHandle> campaign = second.Elections.CampaignAsync("e", "second");
         await cluster.AdvanceAsync(TimeSpan.Zero);
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => leads.HandOverAsync(first.SessionId!.Value));
-        Assert.Equal(ErrorCodes.CandidateNotFound, refused.Code);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => leads.HandOverAsync(first.SessionId!.Value));
+        Assert.Equal(ErrorCodes.CandidateNotFound, rejected.Code);
         Assert.True(leads.IsHeld);
 
         await leads.HandOverAsync(second.SessionId!.Value);
@@ -60,14 +60,14 @@ public sealed class HandleTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
 
         InvalidOperationException form = new("A library's own.");
-        LockLostException refused = new("refused");
+        LockLostException rejected = new("refused");
         Task working = held.RunAsync(lost => Task.Delay(Timeout.InfiniteTimeSpan, lost));
-        Task checking = RunAfterLoss(held.ThrowIfLost), failing = RunAfterLoss(() => throw form), fenced = RunAfterLoss(() => throw refused);
+        Task checking = RunAfterLoss(held.ThrowIfLost), failing = RunAfterLoss(() => throw form), fenced = RunAfterLoss(() => throw rejected);
         await client.Locks.ForceReleaseAsync("a", "a test");
         await Assert.ThrowsAsync<LockLostException>(() => working);
         await Assert.ThrowsAsync<LockLostException>(() => checking);
         Assert.Same(form, (await Assert.ThrowsAsync<LockLostException>(() => failing)).InnerException);
-        Assert.Same(refused, await Assert.ThrowsAsync<LockLostException>(() => fenced));
+        Assert.Same(rejected, await Assert.ThrowsAsync<LockLostException>(() => fenced));
         Assert.IsAssignableFrom<LockLostException>(new Coordinator.Fences.Npgsql.FenceRefusedException("refused"));
 
         Task RunAfterLoss(Action end) => held.RunAsync(async lost =>
@@ -240,19 +240,19 @@ public sealed class HandleTests
         // The request for an upgradeable read lock would wait for the read lock that the same client holds. Deadlock
         // detection therefore rejects it.
         await using (await first.ReaderWriterLocks.AcquireReadLockAsync("x", options))
-            await RefusedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
+            await RejectedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
 
         await using ReaderWriterLockHandle read = await first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options);
         LockHandle other = await second.Locks.AcquireAsync("y", options);
         Task<LockHandle> waiting = first.Locks.AcquireAsync("y", options);
         await cluster.AdvanceAsync(TimeSpan.Zero);
 
-        await RefusedAsync(() => second.Locks.AcquireAsync("x", options));
+        await RejectedAsync(() => second.Locks.AcquireAsync("x", options));
 
         await other.DisposeAsync();
         await (await waiting).DisposeAsync();
 
-        static async Task RefusedAsync(Func<Task> acquire) =>
+        static async Task RejectedAsync(Func<Task> acquire) =>
             Assert.Equal(ErrorCodes.DeadlockDetected, (await Assert.ThrowsAsync<CoordinatorException>(acquire)).Code);
     }
 
@@ -263,8 +263,8 @@ public sealed class HandleTests
         CoordinatorClient client = cluster.CreateClient();
         AcquireOptions brief = new() { MaxHold = TimeSpan.FromMilliseconds(20) };
 
-        ArgumentException refused = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a", brief));
-        Assert.Contains("00:00:00.0210000", refused.Message, StringComparison.Ordinal);
+        ArgumentException rejected = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a", brief));
+        Assert.Contains("00:00:00.0210000", rejected.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.TryAcquireAsync("a", brief));
 
         await using LockHandle held = await client.Locks.AcquireAsync("a", brief with { MaxHold = TimeSpan.FromMilliseconds(21) });

@@ -45,12 +45,12 @@ public sealed class HostAddressesTests
     [Fact]
     public async Task A_DNS_result_that_is_too_late_for_one_attempt_is_used_by_the_next()
     {
-        using ManualResetEventSlim answers = new();
+        using ManualResetEventSlim responses = new();
         int asked = 0;
         HostAddresses addresses = new(() =>
         {
             asked++;
-            answers.Wait();
+            responses.Wait();
             return Three;
         });
         using CancellationTokenSource first = new();
@@ -59,7 +59,7 @@ public sealed class HostAddressesTests
             await Task.Yield();
         await first.CancelAsync();
         Task<IPAddress[]> next = Task.Run(() => addresses.Next(default));
-        answers.Set();
+        responses.Set();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => given);
         Assert.Equal(Three, await next);
@@ -69,16 +69,16 @@ public sealed class HostAddressesTests
     [Fact]
     public async Task The_previous_addresses_are_used_while_a_DNS_lookup_is_slow()
     {
-        using ManualResetEventSlim answers = new(true), isAsked = new();
+        using ManualResetEventSlim responses = new(true), isAsked = new();
         HostAddresses addresses = new(() =>
         {
             isAsked.Set();
-            answers.Wait();
+            responses.Wait();
             return Three;
         });
         addresses.Next(default);
         addresses.Serves(new IPEndPoint(Three[0], 7400));
-        answers.Reset();
+        responses.Reset();
         isAsked.Reset();
         using CancellationTokenSource first = new();
         Task<IPAddress[]> slow = Task.Run(() => addresses.Next(first.Token));
@@ -87,7 +87,7 @@ public sealed class HostAddressesTests
         Assert.Equal(Three, addresses.Next(default));
 
         await first.CancelAsync();
-        answers.Set();
+        responses.Set();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => slow);
     }
 }

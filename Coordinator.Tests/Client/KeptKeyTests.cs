@@ -68,11 +68,11 @@ public sealed class KeptKeyTests
         KeptKey here = new(configuration, () => client.SessionId, cluster.Time, "nodes/7", "a", put.Revision);
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
 
-        configuration.Answer = new CoordinatorOutcomeUnknownException("No answer.");
+        configuration.Response = new CoordinatorOutcomeUnknownException("No answer.");
         await other.Configuration.DeleteAsync("nodes/7");
         await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(100));
         Assert.NotNull(await other.Configuration.GetAsync("nodes/7"));
-        configuration.Answer = null;
+        configuration.Response = null;
         if (isPutAgain)
             await cluster.AdvanceAsync(Long);
 
@@ -111,7 +111,7 @@ public sealed class KeptKeyTests
     /// </summary>
     private sealed class Unreliable(CoordinatorConfiguration inner) : CoordinatorConfiguration
     {
-        public Exception? Answer { get; set; }
+        public Exception? Response { get; set; }
 
         public Exception? Deletion { get; set; }
 
@@ -123,7 +123,7 @@ public sealed class KeptKeyTests
             string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default)
         {
             ConfigRevision put = await inner.PutAsync(key, value, options, cancellationToken);
-            return Answer is { } problem ? throw problem : put;
+            return Response is { } problem ? throw problem : put;
         }
 
         public override Task<bool> DeleteAsync(string key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>

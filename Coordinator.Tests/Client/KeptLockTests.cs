@@ -86,7 +86,7 @@ public sealed class KeptLockTests
     public void A_lock_is_released_normally_if_the_cluster_does_not_support_caching()
     {
         var (_, caller, frame) = Start();
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         _host.Submit(new ReleaseOperation(Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
     }
@@ -109,12 +109,12 @@ public sealed class KeptLockTests
     {
         Release(Acquire());
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         _host.Pass(TimeSpan.FromMilliseconds(20));
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(7, again.Command.SessionId);
-        _host.Answer(again, Outcome.Granted, 50);
+        _host.Response(again, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -123,18 +123,18 @@ public sealed class KeptLockTests
     {
         Release(Acquire());
         _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         _host.Pass(TimeSpan.FromMilliseconds(20));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
 
         _host.Submit(new ReleaseOperation(Acquire()));
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         for (int i = 0; i < 5; i++)
         {
             _host.Pass(TimeSpan.FromSeconds(2));
             while (_host.Sent.Count > 0)
-                _host.AnswerKeepAlive(_host.Take());
+                _host.RespondToKeepAlive(_host.Take());
         }
         Release(Acquire());
         Assert.Empty(_host.Sent);
@@ -159,7 +159,7 @@ public sealed class KeptLockTests
         _host.PassTicking(TimeSpan.FromSeconds(2));
 
         Assert.Equal(2, _host.Observers.Count);
-        Tell(new SessionHolding { Name = "first", Token = 41 });
+        Report(new SessionHolding { Name = "first", Token = 41 });
         Release(Acquire("c", 60));
         Assert.Single(_host.Logged.OfType<ClientEvent.SessionNotObserved>());
     }
@@ -169,7 +169,7 @@ public sealed class KeptLockTests
     {
         Holding holding = Acquire();
         _host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
-        _host.Answer(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
+        _host.Response(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         _host.Submit(new ReleaseOperation(holding));
 
@@ -179,7 +179,7 @@ public sealed class KeptLockTests
     private Holding Acquire(string name = "a", long token = 42)
     {
         var (_, caller, frame) = Start(name);
-        _host.Answer(frame, new CommandResult { Outcome = Outcome.Granted, Token = token, Floor = token, Kept = true });
+        _host.Response(frame, new CommandResult { Outcome = Outcome.Granted, Token = token, Floor = token, Kept = true });
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 
@@ -191,10 +191,10 @@ public sealed class KeptLockTests
     }
 
     /// <summary>Notifies the client that another client is waiting for the lock.</summary>
-    private void Ask() => Tell(
+    private void Ask() => Report(
         new SessionHolding { Name = "first", Token = 41 }, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true });
 
-    private void Tell(params SessionHolding[] holdings) => _host.Receive(new ServerFrame
+    private void Report(params SessionHolding[] holdings) => _host.Receive(new ServerFrame
     {
         CorrelationId = _host.Observers[^1].CorrelationId,
         WatchPage = new WatchPage

@@ -20,7 +20,7 @@ public sealed class KindsTests
         object caller = _host.Submit(read);
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Reentrant: true });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding second = Granted(caller);
 
         _host.Submit(new ReleaseOperation(first));
@@ -86,7 +86,7 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Upgrade: true, Shared: false, Reentrant: false });
-        _host.Answer(upgrade, Outcome.Granted, 50);
+        _host.Response(upgrade, Outcome.Granted, 50);
         Assert.Same(first, Granted(caller));
         Assert.Equal(50, first.Token);
         Release(first, token: 50);
@@ -101,7 +101,7 @@ public sealed class KindsTests
 
         object caller = _host.Submit(new AcquireOperation(second, FiveSeconds));
 
-        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -116,10 +116,10 @@ public sealed class KindsTests
 
         object caller = _host.Submit(new AcquireOperation(read, FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Answer(sent, Outcome.Cancelled);
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(sent, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
 
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.Same(read, Granted(caller));
     }
 
@@ -130,7 +130,7 @@ public sealed class KindsTests
     {
         Holding read = GrantNow(Read("a"), 42);
         _host.Submit(new AcquireOperation(read, FiveSeconds));
-        _host.Answer(_host.Take(), error);
+        _host.Response(_host.Take(), error);
 
         Assert.True(read.IsShared);
         Release(read, token: 42);
@@ -145,8 +145,8 @@ public sealed class KindsTests
         ClientFrame sent = _host.Take();
         _host.Cancel(upgrade);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        _host.Answer(sent, Outcome.Granted, 50);
-        _host.Answer(cancel, Outcome.Cancelled, 50);
+        _host.Response(sent, Outcome.Granted, 50);
+        _host.Response(cancel, Outcome.Cancelled, 50);
 
         Assert.Empty(_host.Sent);
         Assert.True(read.IsShared);
@@ -162,7 +162,7 @@ public sealed class KindsTests
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Empty(_host.Sent);
     }
 
@@ -175,7 +175,7 @@ public sealed class KindsTests
 
         Release(first);
 
-        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -185,7 +185,7 @@ public sealed class KindsTests
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
         _host.Submit(new HoldingOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
-        _host.Answer(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
+        _host.Response(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
     }
@@ -202,7 +202,7 @@ public sealed class KindsTests
 
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock.Reentrant);
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.Equal(42, Granted(caller).Token);
     }
 
@@ -233,15 +233,15 @@ public sealed class KindsTests
         Assert.Equal(("a", "b"), (both.Command.AcquireLock.Name, Assert.Single(both.Command.AcquireLock.Also).Name));
         object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Answer(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
+        _host.Response(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
         Holding holding = Granted(caller);
         object release = _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take(Command.OperationOneofCase.ReleaseLock);
         ClientFrame second = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(["a", "b"], new[] { first.Command.ReleaseLock.Name, second.Command.ReleaseLock.Name });
-        _host.Answer(first, Outcome.Released);
+        _host.Response(first, Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(release));
-        _host.Answer(second, Outcome.Released);
+        _host.Response(second, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[release]);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.False(_host.Completed.ContainsKey(behind));
@@ -269,7 +269,7 @@ public sealed class KindsTests
         _host.Cancel(handOver);
 
         Assert.Equal([leads], _host.LostHoldings);
-        _host.Answer(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
+        _host.Response(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
         Assert.Equal(HoldingKind.Election, _host.TakeNext(frame => frame.Command?.ReleaseLock is not null).Command.ReleaseLock.Kind);
     }
 
@@ -278,7 +278,7 @@ public sealed class KindsTests
     {
         Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
         _host.Submit(new HoldingOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
-        _host.Answer(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
+        _host.Response(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
 
         Assert.Equal([leads], _host.LostHoldings);
         Assert.Empty(_host.Sent);
@@ -289,10 +289,10 @@ public sealed class KindsTests
     {
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Upgrade: true, Upgradeable: true, Reentrant: false });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding held = Granted(caller);
         Assert.True(held.IsShared);
 
@@ -300,7 +300,7 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Shared: false, Upgrade: true, Upgradeable: false, Reentrant: false });
-        _host.Answer(upgrade, Outcome.Granted, 50);
+        _host.Response(upgrade, Outcome.Granted, 50);
         Assert.False(held.IsShared);
     }
 
@@ -314,7 +314,7 @@ public sealed class KindsTests
         Assert.Empty(_host.Sent);
 
         Release(read);
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Granted(caller);
 
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
@@ -333,12 +333,12 @@ public sealed class KindsTests
         long request = _host.Take(Command.OperationOneofCase.AcquireLock).Command.RequestId;
         _host.Disconnect();
         _host.Connect();
-        _host.Answer(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
+        _host.Response(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
 
-        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((request, true), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
-        _host.Answer(cancel, Outcome.Cancelled, 43);
+        _host.Response(cancel, Outcome.Cancelled, 43);
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
     }
@@ -353,9 +353,9 @@ public sealed class KindsTests
         if (_host.Opened.Count == 0)
         {
             _host.Connect();
-            _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+            _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         }
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
         return Granted(caller);
     }
 
@@ -368,6 +368,6 @@ public sealed class KindsTests
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(token, frame.Command.ReleaseLock.Token);
-        _host.Answer(frame, Outcome.Released);
+        _host.Response(frame, Outcome.Released);
     }
 }

@@ -86,7 +86,7 @@ public sealed class LateRequestTests
         CancelDelayed(cluster, client, Put("old"));
 
         object confirmed = cluster.Submit(client, Put("new"));
-        Assert.IsType<Completion.Answered>(client.Completed[confirmed]);
+        Assert.IsType<Completion.Responded>(client.Completed[confirmed]);
         cluster.LetGo();
 
         Assert.Equal("new", ValueOf(cluster));
@@ -123,7 +123,7 @@ public sealed class LateRequestTests
 
         object confirmed = cluster.Submit(client, Put("new"));
         Assert.IsType<Completion.OutcomeUnknown>(client.Completed[unknown]);
-        Assert.IsType<Completion.Answered>(client.Completed[confirmed]);
+        Assert.IsType<Completion.Responded>(client.Completed[confirmed]);
         cluster.LetGo();
 
         Assert.Equal("new", ValueOf(cluster));
@@ -137,7 +137,7 @@ public sealed class LateRequestTests
         CancelDelayed(cluster, client, Put("late"));
 
         object read = cluster.Submit(client, new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
-        Assert.Equal("first", Assert.IsType<Completion.Read>(client.Completed[read]).Answer.Entries[0].Value.ToStringUtf8());
+        Assert.Equal("first", Assert.IsType<Completion.Read>(client.Completed[read]).Response.Entries[0].Value.ToStringUtf8());
         cluster.LetGo();
 
         Assert.Equal("first", ValueOf(cluster));
@@ -242,7 +242,7 @@ public sealed class LateRequestTests
             cluster.Submit(client, new ReleaseOperation(Acquire(cluster, client, request)));
 
         Assert.Single(client.Opened);
-        Assert.Equal(0, cluster.Refusals);
+        Assert.Equal(0, cluster.Rejections);
     }
 
     [Theory]

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 /// </summary>
 public sealed class LeaderMoveRunTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task A_busy_client_moves_to_the_leader_server_and_keeps_its_locks()
@@ -28,19 +28,19 @@ public sealed class LeaderMoveRunTests
                 handedOn++;
             return other.Look(state =>
             {
-                state.Execute(frame.Command, answer =>
+                state.Execute(frame.Command, response =>
                 {
-                    answer.LeaderHint = leader.Address;
-                    outgoing.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = answer });
+                    response.LeaderHint = leader.Address;
+                    outgoing.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = response });
                 });
                 return true;
             });
         };
         CoordinatorClientOptions options = new() { Endpoints = [other.Address], TimeProvider = time, SessionTtl = TimeSpan.FromMinutes(1) };
         await using CoordinatorClient client = new(options);
-        LockHandle held = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle held = await client.Locks.AcquireAsync("a", WaitTimeout);
 
-        for (int i = 0; i < 2 * LeaderMove.HandedOnMin; i++)
+        for (int i = 0; i < 2 * LeaderMove.MinForwarded; i++)
             await PutAsync(client);
         Assert.Equal(0, leader.Accepted);
         time.Pass(1.5 * LeaderMove.Window);
@@ -55,5 +55,5 @@ public sealed class LeaderMoveRunTests
         await held.ReleaseAsync();
     }
 
-    private static Task PutAsync(CoordinatorClient client, string key = "k") => client.Configuration.PutAsync(key, "v").WaitAsync(Patience);
+    private static Task PutAsync(CoordinatorClient client, string key = "k") => client.Configuration.PutAsync(key, "v").WaitAsync(WaitTimeout);
 }

@@ -28,8 +28,8 @@ public sealed class LeaderMoveTests
         Welcome();
         Assert.NotNull(_host.Take().KeepAlive);
         Assert.Equal(sent, _host.Take());
-        _host.Answer(sent, Outcome.Done);
-        Assert.IsType<Completion.Answered>(_host.Completed[open]);
+        _host.Response(sent, Outcome.Done);
+        Assert.IsType<Completion.Responded>(_host.Completed[open]);
         Assert.Empty(_host.Lost);
         Assert.Same(holding, Assert.Single(_host.Opened).Holdings.Single());
 
@@ -52,9 +52,9 @@ public sealed class LeaderMoveTests
         Assert.Equal(1, _host.Link);
         Assert.Empty(_host.Sent);
 
-        _host.Answer(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
+        _host.Response(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
 
-        Assert.Single(Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Operations);
+        Assert.Single(Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Operations);
         Assert.Equal(_host.ConnectsBeside[0].Link, _host.Link);
         Assert.NotNull(_host.Take().Hello);
         Welcome();
@@ -186,16 +186,16 @@ public sealed class LeaderMoveTests
             while (host.Sent.TryDequeue(out ClientFrame? frame))
             {
                 if (frame.KeepAlive is not null)
-                    host.AnswerKeepAlive(frame);
+                    host.RespondToKeepAlive(frame);
                 else if (frame.Command is not null)
-                    host.Answer(frame, new CommandResult { Outcome = Outcome.Done }, leaderHint);
+                    host.Response(frame, new CommandResult { Outcome = Outcome.Done }, leaderHint);
             }
             host.Pass(interval);
         }
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {
             if (frame.KeepAlive is not null)
-                host.AnswerKeepAlive(frame);
+                host.RespondToKeepAlive(frame);
         }
     }
 

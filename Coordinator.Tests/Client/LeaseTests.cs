@@ -21,7 +21,7 @@ public sealed class LeaseTests
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLease);
         Assert.Equal((0, 0), (frame.Command.SessionId, frame.Command.RequestId));
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
@@ -37,7 +37,7 @@ public sealed class LeaseTests
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         Assert.Equal(42, renewal.Command.RenewLease.LeaseId);
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Answer(renewal, Outcome.Done);
+        _host.Response(renewal, Outcome.Done);
 
         Assert.Equal(MachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
     }
@@ -78,10 +78,10 @@ public sealed class LeaseTests
         _host.Disconnect();
         _host.Connect();
         ClientFrame again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Answer(again, ErrorCode.NoQuorum);
+        _host.Response(again, ErrorCode.NoQuorum);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Answer(again, ErrorCode.LeaseNotFound);
+        _host.Response(again, ErrorCode.LeaseNotFound);
 
         Assert.Equal([lease], _host.LostLeases);
         _host.PassTicking(Ttl);
@@ -96,7 +96,7 @@ public sealed class LeaseTests
         for (int i = 0; i < 6000; i++)
         {
             _host.Submit(Acquire());
-            _host.Answer(_host.Take(), Outcome.Granted, 100 + i);
+            _host.Response(_host.Take(), Outcome.Granted, 100 + i);
         }
         Assert.InRange(AllocatedByFrames(), 0, 10 * one);
     }
@@ -117,7 +117,7 @@ public sealed class LeaseTests
         _host.Submit(Acquire());
         _host.Connect();
         ClientFrame first = _host.Take(Command.OperationOneofCase.AcquireLease);
-        _host.Answer(first, ErrorCode.OutcomeUnknown);
+        _host.Response(first, ErrorCode.OutcomeUnknown);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(first, _host.Take(Command.OperationOneofCase.AcquireLease));
     }
@@ -132,7 +132,7 @@ public sealed class LeaseTests
         _host.Cancel(acquire);
         Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
 
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLease).Command.ReleaseLease.LeaseId);
     }
@@ -142,7 +142,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire());
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -154,8 +154,8 @@ public sealed class LeaseTests
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         object caller = _host.Submit(new ReleaseLeaseOperation("l", 42, lease));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
-        _host.Answer(release, Outcome.Released);
-        _host.Answer(renewal, ErrorCode.LeaseNotFound);
+        _host.Response(release, Outcome.Released);
+        _host.Response(renewal, ErrorCode.LeaseNotFound);
         _host.PassTicking(Ttl);
 
         Assert.True(_host.Completed.ContainsKey(caller));
@@ -171,7 +171,7 @@ public sealed class LeaseTests
         Assert.Equal([lease], _host.LostLeases);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.False(_host.IsStopped);
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -200,12 +200,12 @@ public sealed class LeaseTests
 
         Assert.IsType<Completion.Stopped>(_host.Completed[releasing]);
         Assert.Equal(acquire, _host.Take());
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
-        _host.Answer(acquire, Outcome.Granted, 42);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
+        _host.Response(acquire, Outcome.Granted, 42);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.Equal(42, release.Command.ReleaseLease.LeaseId);
         Assert.False(_host.IsStopped);
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -224,7 +224,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire(isRenewed, hasDelay));
         _host.Connect();
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
     }
 }

@@ -269,7 +269,7 @@ public sealed class LocalQueueTests
     [Fact]
     public void Callers_beyond_the_client_request_limit_get_free_locks_and_wait_for_busy_ones()
     {
-        (MachineHost client, MachineHost other) = (Connect(_cluster, openRequestsMax: 2), Connect(_cluster));
+        (MachineHost client, MachineHost other) = (Connect(_cluster, maxOpenRequests: 2), Connect(_cluster));
         string[] names = ["a", "b", "c", "d"];
         Holding[] held = [.. names.Select(name => Take(_cluster, other, new AcquireRequest { Names = [name] }))];
         object[] callers = [.. names.Select(name => _cluster.Submit(client, new AcquireOperation(name, Forever)))];
@@ -289,9 +289,9 @@ public sealed class LocalQueueTests
         Assert.IsType<Completion.Acquired>(client.Completed[callers[2]]);
     }
 
-    internal static MachineHost Connect(MachinesOnState cluster, int openRequestsMax = 1024)
+    internal static MachineHost Connect(MachinesOnState cluster, int maxOpenRequests = 1024)
     {
-        MachineHost client = cluster.Add(openRequestsMax);
+        MachineHost client = cluster.Add(maxOpenRequests);
         cluster.Submit(client, new OpenSessionOperation());
         return client;
     }

@@ -30,8 +30,8 @@ public sealed class MachineGroupTests
         Assert.Equal(4, host.Sent.Count);
         Assert.All(host.Sent, frame => Assert.Equal(1, frame.Group));
         create = host.TakeNext(frame => frame.Command?.CreateSession is not null);
-        host.Answer(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+        host.Response(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
         ClientFrame observer = host.TakeNext(frame => frame.Watch?.Session is not null);
         Assert.Equal(1, observer.Group);
         host.Disconnect();
@@ -67,16 +67,16 @@ public sealed class MachineGroupTests
         host.Connect();
         long asked = host.Take().CorrelationId;
 
-        host.Receive(Answered(asked, group: 2, index: 900));
+        host.Receive(Responded(asked, group: 2, index: 900));
         Assert.Empty(host.Completed);
-        host.Receive(Answered(asked, group: 1, index: 50));
+        host.Receive(Responded(asked, group: 1, index: 50));
         Assert.IsType<Completion.Read>(host.Completed[caller]);
 
         host.Submit(Read());
         Assert.Equal(50, host.Take().Query.SeenIndex);
 
         static QueryOperation Read() => new(new Query { GetConfig = new GetConfig { Key = OfGroup1 } });
-        static ServerFrame Answered(long asked, int group, long index) => new()
+        static ServerFrame Responded(long asked, int group, long index) => new()
         {
             CorrelationId = asked,
             Query = new QueryAnswer { Position = new Position { Group = group, Index = index } },
@@ -115,7 +115,7 @@ public sealed class MachineGroupTests
         Assert.Equal([greet, lease, .. elsewhere, watch, spanning], host.Completed.Keys);
         Assert.All(host.Completed.Where(pair => pair.Key != greet), pair => Assert.IsType<Completion.Elsewhere>(pair.Value));
         Assert.Equal(new Completion.Greeted(3), host.Completed[greet]);
-        host.Answer(host.Take(Command.OperationOneofCase.CreateSession),
+        host.Response(host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
@@ -139,7 +139,7 @@ public sealed class MachineGroupTests
         object reading = here.Submit(read);
         here.Connect();
         here.TakeNext(frame => frame.Query is not null);
-        here.Answer(here.Take(Command.OperationOneofCase.CreateSession),
+        here.Response(here.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(2_000_000, here.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.WaitUs);
 

@@ -20,17 +20,17 @@ internal sealed class MachineHost
     private readonly List<ClientFrame> _questions = [];
     private byte _nonce;
 
-    public MachineHost(int openRequestsMax = 1024, params string[] endpoints) : this(false, openRequestsMax, endpoints)
+    public MachineHost(int maxOpenRequests = 1024, params string[] endpoints) : this(false, maxOpenRequests, endpoints)
     {
     }
 
-    public MachineHost(bool isSingleSession, int openRequestsMax = 1024, params string[] endpoints)
-        : this(0, 0, endpoints, isSingleSession, openRequestsMax)
+    public MachineHost(bool isSingleSession, int maxOpenRequests = 1024, params string[] endpoints)
+        : this(0, 0, endpoints, isSingleSession, maxOpenRequests)
     {
     }
 
     public MachineHost(
-        int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int openRequestsMax = 1024, int seed = 1,
+        int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
         bool followsLeader = false)
     {
         Options = new MachineOptions
@@ -40,7 +40,7 @@ internal sealed class MachineHost
             Endpoints = endpoints is null or [] ? ["http://one"] : endpoints,
             SessionTtl = Ttl,
             RequestTimeout = TimeSpan.FromSeconds(10),
-            OpenRequestsMax = openRequestsMax,
+            OpenRequestsMax = maxOpenRequests,
             IsSingleSession = isSingleSession,
             Seed = seed,
             FollowsLeader = followsLeader,
@@ -182,18 +182,18 @@ internal sealed class MachineHost
         Drain();
     }
 
-    public void Answer(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
+    public void Response(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
     {
         CorrelationId = frame.CorrelationId,
         Command = new CommandAnswer { Result = result, LeaderHint = hint },
     });
 
-    public void Answer(ClientFrame frame, Outcome outcome, long token = 0) =>
-        Answer(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
+    public void Response(ClientFrame frame, Outcome outcome, long token = 0) =>
+        Response(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
 
-    public void Answer(ClientFrame frame, ErrorCode error) => Answer(frame, new CommandResult { Error = error });
+    public void Response(ClientFrame frame, ErrorCode error) => Response(frame, new CommandResult { Error = error });
 
-    public void AnswerKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
+    public void RespondToKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
     {
         Assert.NotNull(frame.KeepAlive);
         Receive(new ServerFrame
@@ -242,7 +242,7 @@ internal sealed class MachineHost
                 Assert.Fail("Nothing was connected.");
             if (Sent.Count == 0)
                 Connect();
-            Answer(Take(Command.OperationOneofCase.CreateSession),
+            Response(Take(Command.OperationOneofCase.CreateSession),
                 new CommandResult { Outcome = Outcome.Done, SessionId = sessionId });
         }
         return (operation, caller, Take(Command.OperationOneofCase.AcquireLock));
@@ -251,7 +251,7 @@ internal sealed class MachineHost
     public (Holding Holding, object Caller) AcquireNow(string name = "orders/42", long token = 42)
     {
         var (_, caller, frame) = StartAcquire(TimeSpan.FromSeconds(5), name);
-        Answer(frame, Outcome.Granted, token);
+        Response(frame, Outcome.Granted, token);
         return (Assert.IsType<Completion.Acquired>(Completed[caller]).Holding, caller);
     }
 
@@ -259,7 +259,7 @@ internal sealed class MachineHost
         && (frame.Watch?.Session is not null
             || (frame.Abandon is not null && Observers.Exists(observer => observer.CorrelationId == frame.CorrelationId)));
 
-    private static bool IsQuestion(ClientFrame frame) => frame.Query?.GetSession?.SessionId == 1;
+    private static bool IsQuorumCheck(ClientFrame frame) => frame.Query?.GetSession?.SessionId == 1;
 
     private void Drain()
     {
@@ -298,7 +298,7 @@ internal sealed class MachineHost
                 break;
             case ClientEffect.Send send:
                 Assert.Equal(Link, send.Link);
-                if (HasQuorum && IsQuestion(send.Frame))
+                if (HasQuorum && IsQuorumCheck(send.Frame))
                     _questions.Add(send.Frame);
                 else if (!IsObserving(send.Frame))
                     Sent.Enqueue(send.Frame);

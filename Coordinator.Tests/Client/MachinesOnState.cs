@@ -26,11 +26,11 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
     /// The number of requests that the replicated state rejected because the session's table of request results was
     /// full.
     /// </summary>
-    public int Refusals { get; private set; }
+    public int Rejections { get; private set; }
 
-    public MachineHost Add(int openRequestsMax = 1024)
+    public MachineHost Add(int maxOpenRequests = 1024)
     {
-        MachineHost host = new(openRequestsMax) { FirstNonce = (byte)(_hosts.Count * 50) };
+        MachineHost host = new(maxOpenRequests) { FirstNonce = (byte)(_hosts.Count * 50) };
         _hosts.Add(host);
         return host;
     }
@@ -84,7 +84,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         foreach (WaitEnded ended in Group.Effects.WaitsEnded.ToArray())
         {
             if (_waiting.Remove(ended.EntryIndex, out (MachineHost Host, ClientFrame Frame) wait))
-                wait.Host.Answer(wait.Frame, ended.Result);
+                wait.Host.Response(wait.Frame, ended.Result);
         }
         return result;
     }
@@ -98,24 +98,24 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         else if (frame.KeepAlive is { } alive)
         {
             Apply(new Command { KeepAlive = new KeepAlive { SessionIds = { alive.SessionId }, AsOfUs = Group.State.LogTimeUs } });
-            host.AnswerKeepAlive(frame);
+            host.RespondToKeepAlive(frame);
         }
         else if (frame.Query is { } query)
         {
-            QueryAnswer answer = Group.State.Query(query);
+            QueryAnswer response = Group.State.Query(query);
             // Remove the position, because its group number differs from the one that the clients expect.
-            answer.Position = null;
-            host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
+            response.Position = null;
+            host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
         }
         else if (frame.Command is { } command)
         {
             ApplyResult result = Apply(command);
             if (result.Result.Error == ErrorCode.TooManyOpenRequests)
-                Refusals++;
+                Rejections++;
             if (result.WaitIndex != 0)
                 _waiting[result.WaitIndex] = (host, frame);
             else
-                host.Answer(frame, result.Result);
+                host.Response(frame, result.Result);
         }
     }
 }

@@ -19,7 +19,7 @@ public sealed class MaximumHoldTests
         var (caller, frame) = Start();
         Assert.Equal(4_000_000, frame.Command.AcquireLock.MaxHoldUs);
         _host.Pass(TimeSpan.FromMilliseconds(300));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
 
         PassAlive(TimeSpan.FromMilliseconds(3639));
@@ -34,7 +34,7 @@ public sealed class MaximumHoldTests
     {
         var (caller, frame) = Start(Limited with { MaxHold = TimeSpan.FromMilliseconds(200) });
         _host.Pass(TimeSpan.FromMilliseconds(80));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
         // The MaxHold of 200 ms minus the clock drift margin (1 % plus 20 ms), counted from when the request was sent.
@@ -48,11 +48,11 @@ public sealed class MaximumHoldTests
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
 
-        _host.Answer(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
-        AnswerRemaining(TimeSpan.FromMilliseconds(measuredMs));
+        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
+        CompleteRemaining(TimeSpan.FromMilliseconds(measuredMs));
 
         Assert.Equal(TimeSpan.FromMilliseconds(remainingMs), holding.Lifetime!.Remaining(_host.Now));
     }
@@ -61,14 +61,14 @@ public sealed class MaximumHoldTests
     public void An_expired_grant_is_released_and_the_next_local_caller_is_served()
     {
         var (_, frame) = Start();
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         PassAlive(Hold);
 
         ClientFrame release = _host.TakeNext(sent => sent.Command?.ReleaseLock is not null);
         Assert.Equal(42, release.Command.ReleaseLock.Token);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
-        _host.Answer(release, ErrorCode.LockNotHeld);
+        _host.Response(release, ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -78,9 +78,9 @@ public sealed class MaximumHoldTests
         Assert.Equal(1, mark.Command.CancelWait.RequestId);
         Assert.False(mark.Command.CancelWait.ReleaseIfGranted);
         PassAlive(TimeSpan.FromMilliseconds(500));
-        _host.Answer(mark, Outcome.Granted, 42);
+        _host.Response(mark, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
-        AnswerRemaining(TimeSpan.FromSeconds(3));
+        CompleteRemaining(TimeSpan.FromSeconds(3));
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
 
         // The lock is valid for 3 s minus the clock drift margin (1 % plus 20 ms). Half a second of that time has
@@ -95,7 +95,7 @@ public sealed class MaximumHoldTests
     public void A_grant_that_expires_before_it_is_returned_is_returned_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Answer(mark, ErrorCode.NotWaiting);
+        _host.Response(mark, ErrorCode.NotWaiting);
 
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         Assert.True(holding.Lifetime!.IsOver(_host.Now));
@@ -108,7 +108,7 @@ public sealed class MaximumHoldTests
         object caller = _host.Submit(acquire);
         ClientFrame frame = Open();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         _host.Cancel(acquire);
 
@@ -120,7 +120,7 @@ public sealed class MaximumHoldTests
     public void Losing_the_session_while_the_client_queries_the_remaining_hold_time_returns_the_lock_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Answer(mark, Outcome.Granted, 42);
+        _host.Response(mark, Outcome.Granted, 42);
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
@@ -132,10 +132,10 @@ public sealed class MaximumHoldTests
     public void A_reentered_lock_expires_together_with_the_first_grant()
     {
         var (_, frame) = Start(Limited with { IsShared = true });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         PassAlive(TimeSpan.FromSeconds(2));
         _host.Submit(new AcquireOperation(Limited with { IsShared = true }, TimeSpan.Zero));
-        _host.Answer(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
 
         PassAlive(TimeSpan.FromSeconds(2));
 
@@ -146,14 +146,14 @@ public sealed class MaximumHoldTests
     public void An_upgrade_that_had_to_wait_gets_its_full_MaxHold()
     {
         var (reader, frame) = Start(Limited with { IsShared = true });
-        _host.Answer(frame, Outcome.Granted, 41);
+        _host.Response(frame, Outcome.Granted, 41);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[reader]).Holding;
         object upgrade = _host.Submit(new AcquireOperation(holding, Timeout.InfiniteTimeSpan));
         PassAlive(TimeSpan.FromSeconds(3));
-        _host.Answer(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
-        _host.Answer(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
-        AnswerRemaining(Hold);
+        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
+        CompleteRemaining(Hold);
 
         PassAlive(TimeSpan.FromSeconds(3));
         Assert.Empty(_host.LostHoldings);
@@ -170,7 +170,7 @@ public sealed class MaximumHoldTests
     private ClientFrame Open()
     {
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         return _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
@@ -178,13 +178,13 @@ public sealed class MaximumHoldTests
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         mark = _host.TakeNext(sent => sent.Command?.CancelWait is not null);
         return caller;
     }
 
-    private void AnswerRemaining(TimeSpan remaining)
+    private void CompleteRemaining(TimeSpan remaining)
     {
         ClientFrame query = _host.TakeNext(sent => sent.Query is not null);
         LockHolder holder = new() { SessionId = 7, Token = 42, RemainingUs = (long)remaining.TotalMicroseconds };
@@ -204,7 +204,7 @@ public sealed class MaximumHoldTests
             TimeSpan next = _host.Machine.NextTick() < end ? _host.Machine.NextTick() : end;
             _host.Pass(next > _host.Now.Monotonic ? next - _host.Now.Monotonic : TimeSpan.Zero);
             foreach (ClientFrame alive in _host.Sent.Where(frame => frame.KeepAlive is not null).ToArray())
-                _host.AnswerKeepAlive(alive);
+                _host.RespondToKeepAlive(alive);
         }
     }
 }

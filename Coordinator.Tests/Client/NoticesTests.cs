@@ -16,7 +16,7 @@ public sealed class NoticesTests
     {
         var (_, _, frame) = _host.StartAcquire(FiveSeconds, "a");
         Assert.Empty(_host.Observers);
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.Equal((7, 0), Observed(Assert.Single(_host.Observers)));
         _host.AcquireNow("b", 43);
         Assert.Single(_host.Observers);
@@ -34,7 +34,7 @@ public sealed class NoticesTests
         var (gone, _) = _host.AcquireNow("a", 42);
         _host.AcquireNow("b", 43);
 
-        Tell(index: 50, new SessionHolding { Name = "b", Token = 43 });
+        Report(index: 50, new SessionHolding { Name = "b", Token = 43 });
 
         Assert.Equal([gone], _host.LostHoldings);
         Assert.Empty(_host.Sent);
@@ -46,9 +46,9 @@ public sealed class NoticesTests
     public void A_grant_is_not_lost_when_it_is_missing_from_a_server_list_that_is_older_than_the_grant()
     {
         _host.AcquireNow("a", 42);
-        Tell(index: 41);
+        Report(index: 41);
         Assert.Empty(_host.LostHoldings);
-        Tell(index: 42);
+        Report(index: 42);
         Assert.Single(_host.LostHoldings);
     }
 
@@ -57,8 +57,8 @@ public sealed class NoticesTests
     {
         var (holding, _) = _host.AcquireNow("a", 42);
         SessionHolding asked = new() { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" };
-        Tell(50, asked);
-        Tell(51, asked);
+        Report(50, asked);
+        Report(51, asked);
 
         Assert.Equal([(holding, "please")], _host.Asked);
         Assert.Empty(_host.LostHoldings);
@@ -68,10 +68,10 @@ public sealed class NoticesTests
     public void A_reentering_reader_is_notified_of_an_earlier_release_request()
     {
         Holding first = ReadNow();
-        Tell(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
+        Report(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
 
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
 
         Holding second = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         Assert.Equal([(first, "please"), (second, "please")], _host.Asked);
@@ -84,10 +84,10 @@ public sealed class NoticesTests
         _host.AcquireNow("a", 42);
         object caller = _host.Submit(new AcquireOperation("b", FiveSeconds));
         ClientFrame late = _host.Take();
-        Tell(50, new SessionHolding { Name = "a", Token = 42 });
+        Report(50, new SessionHolding { Name = "a", Token = 42 });
         Assert.Empty(_host.LostHoldings);
 
-        _host.Answer(late, Outcome.Granted, 45);
+        _host.Response(late, Outcome.Granted, 45);
 
         Assert.Equal([Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding], _host.LostHoldings);
     }
@@ -100,7 +100,7 @@ public sealed class NoticesTests
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
 
-        Tell(60, new SessionHolding { Name = "a", Token = token });
+        Report(60, new SessionHolding { Name = "a", Token = token });
 
         Assert.Empty(_host.LostHoldings);
     }
@@ -110,7 +110,7 @@ public sealed class NoticesTests
     {
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
-        _host.Answer(_host.Take(), ErrorCode.LockNotHeld);
+        _host.Response(_host.Take(), ErrorCode.LockNotHeld);
         Assert.Equal([read], _host.LostHoldings);
     }
 
@@ -122,9 +122,9 @@ public sealed class NoticesTests
         _host.Submit(upgrade);
         _host.Take();
         _host.Cancel(upgrade);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CancelWait), Outcome.Cancelled, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.CancelWait), Outcome.Cancelled, 50);
 
-        Tell(60, new SessionHolding { Name = "a", Token = 50 });
+        Report(60, new SessionHolding { Name = "a", Token = 50 });
 
         Assert.Empty(_host.LostHoldings);
     }
@@ -134,7 +134,7 @@ public sealed class NoticesTests
     {
         Holding first = ReadNow();
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
-        _host.Answer(_host.Take(), Outcome.Granted, 60);
+        _host.Response(_host.Take(), Outcome.Granted, 60);
 
         Assert.Equal([first], _host.LostHoldings);
         Assert.Equal(60, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
@@ -146,7 +146,7 @@ public sealed class NoticesTests
     {
         Holding both = AcquireTwoNow();
 
-        Tell(50, new SessionHolding { Name = "b", Token = 42 });
+        Report(50, new SessionHolding { Name = "b", Token = 42 });
 
         Assert.Equal([both], _host.LostHoldings);
         Assert.Equal("a", TakeRelease().Command.ReleaseLock.Name);
@@ -157,14 +157,14 @@ public sealed class NoticesTests
     public void Releasing_a_lost_multi_lock_grant_completes_when_every_lock_is_released()
     {
         Holding both = AcquireTwoNow();
-        Tell(50, new SessionHolding { Name = "b", Token = 42 });
+        Report(50, new SessionHolding { Name = "b", Token = 42 });
         ClientFrame a = TakeRelease(), b = TakeRelease();
 
         object caller = _host.Submit(new ReleaseOperation(both));
         Assert.Empty(_host.Sent);
-        _host.Answer(a, ErrorCode.LockNotHeld);
+        _host.Response(a, ErrorCode.LockNotHeld);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.Answer(b, Outcome.Released);
+        _host.Response(b, Outcome.Released);
 
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
         object again = _host.Submit(new ReleaseOperation(both));
@@ -176,7 +176,7 @@ public sealed class NoticesTests
     {
         Holding both = AcquireTwoNow();
         object caller = _host.Submit(new ReleaseOperation(both));
-        _host.Answer(TakeRelease(), Outcome.Released);
+        _host.Response(TakeRelease(), Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(_host.Options.RequestTimeout);
@@ -190,12 +190,12 @@ public sealed class NoticesTests
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
         object first = _host.Submit(new AcquireOperation(one, FiveSeconds));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         object second = _host.Submit(new AcquireOperation(one, FiveSeconds));
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
 
-        Tell(50, new SessionHolding { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = 2 });
+        Report(50, new SessionHolding { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = 2 });
 
         Assert.Equal([Assert.IsType<Completion.Acquired>(_host.Completed[first]).Holding], _host.LostHoldings);
         Assert.True(_host.Completed.ContainsKey(second));
@@ -205,8 +205,8 @@ public sealed class NoticesTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 
@@ -216,8 +216,8 @@ public sealed class NoticesTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsShared = true }, FiveSeconds));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 
@@ -228,9 +228,9 @@ public sealed class NoticesTests
         Holding[] held = [Grant(), Grant(), Grant()];
         _host.Submit(new ReleaseOperation(held[1]));
 
-        Tell(50, Permit(held[1]), Permit(held[2]));
+        Report(50, Permit(held[1]), Permit(held[2]));
         Assert.Empty(_host.LostHoldings);
-        Tell(51, Permit(held[1]));
+        Report(51, Permit(held[1]));
         Assert.Equal([held[2]], _host.LostHoldings);
 
         Holding Grant()
@@ -239,9 +239,9 @@ public sealed class NoticesTests
             if (_host.Opened.Count == 0)
             {
                 _host.Connect();
-                _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+                _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
             }
-            _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+            _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
             return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         }
 
@@ -249,7 +249,7 @@ public sealed class NoticesTests
             new() { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = holding.RequestId };
     }
 
-    private void Tell(long index, params SessionHolding[] holdings) => _host.Receive(new ServerFrame
+    private void Report(long index, params SessionHolding[] holdings) => _host.Receive(new ServerFrame
     {
         CorrelationId = _host.Observers[^1].CorrelationId,
         WatchPage = new WatchPage

@@ -61,7 +61,8 @@ internal static partial class PageExamples
 
         static async Task ShipAsync(int id, NpgsqlConnection connection, NpgsqlTransaction transaction)
         {
-            await using NpgsqlCommand ship = new("UPDATE orders SET state = 'shipped' WHERE id = $1", connection, transaction) { Parameters = { new() { Value = id } } };
+            await using NpgsqlCommand ship =
+                new("UPDATE orders SET state = 'shipped' WHERE id = $1", connection, transaction) { Parameters = { new() { Value = id } } };
             await ship.ExecuteNonQueryAsync();
         }
     }

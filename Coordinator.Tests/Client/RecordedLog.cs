@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Client;
 
 /// <summary>Records the log entries of a client, and optionally invokes a test callback for each entry.</summary>
-internal sealed class RecordedLog(Action<LogLevel>? told = null) : ILoggerFactory, ILogger
+internal sealed class RecordedLog(Action<LogLevel>? reported = null) : ILoggerFactory, ILogger
 {
     public ConcurrentQueue<(int Id, LogLevel Level, string Text)> Lines { get; } = [];
 
@@ -21,7 +21,7 @@ internal sealed class RecordedLog(Action<LogLevel>? told = null) : ILoggerFactor
         Func<TState, Exception?, string> formatter)
     {
         Lines.Enqueue((eventId.Id, logLevel, formatter(state, exception)));
-        told?.Invoke(logLevel);
+        reported?.Invoke(logLevel);
     }
 
     public bool IsEnabled(LogLevel logLevel) => true;

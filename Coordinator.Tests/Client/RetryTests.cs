@@ -26,10 +26,10 @@ public sealed class RetryTests
         Assert.Equal([1, 2, 3], new[] { first, second, third }.Select(frame => frame.Command.RequestId));
         Assert.All([first, second, third], frame => Assert.Equal(1, frame.Command.AnsweredBelow));
 
-        _host.Answer(second, Outcome.Done);
+        _host.Response(second, Outcome.Done);
         _host.Submit(Put());
         Assert.Equal(1, _host.Take().Command.AnsweredBelow);
-        _host.Answer(first, Outcome.Granted, 42);
+        _host.Response(first, Outcome.Granted, 42);
         _host.Submit(Put());
         Assert.Equal(3, _host.Take().Command.AnsweredBelow);
     }
@@ -58,16 +58,16 @@ public sealed class RetryTests
         _host.Connect();
         _host.Take();
         ClientFrame repeat = _host.Take();
-        ServerFrame answer = new()
+        ServerFrame response = new()
         {
             CorrelationId = frame.CorrelationId,
             Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 } },
         };
         // A response from the previous connection is ignored, because the retry gets its own response.
-        _host.Receive(old, answer);
+        _host.Receive(old, response);
         Assert.Empty(_host.Completed);
-        _host.Answer(repeat, Outcome.Granted, 42);
-        _host.Receive(answer);
+        _host.Response(repeat, Outcome.Granted, 42);
+        _host.Receive(response);
         Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
@@ -83,14 +83,14 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Answer(put, error);
+        _host.Response(put, error);
         Assert.Empty(_host.Sent);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(put, _host.Take());
-        _host.Answer(put, Outcome.Done);
-        Assert.IsType<Completion.Answered>(_host.Completed[caller]);
+        _host.Response(put, Outcome.Done);
+        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Fact]
@@ -106,13 +106,13 @@ public sealed class RetryTests
         }
         object caller = _host.Submit(new ReleaseOperation(holding));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Answer(release, ErrorCode.Overloaded);
+        _host.Response(release, ErrorCode.Overloaded);
 
         ClientFrame abandon = _host.Take();
         Assert.Equal((wait.CorrelationId, true), (abandon.CorrelationId, abandon.Abandon is not null));
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(release, _host.Take());
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
 
         _host.PassTicking(TimeSpan.FromSeconds(2));
@@ -122,16 +122,16 @@ public sealed class RetryTests
     [Fact]
     public void A_lock_can_be_downgraded_and_released_even_at_the_open_request_limit()
     {
-        MachineHost host = new(openRequestsMax: 1);
+        MachineHost host = new(maxOpenRequests: 1);
         var (holding, _) = host.AcquireNow();
         host.Submit(new AcquireOperation("another", Timeout.InfiniteTimeSpan));
         host.Take(Command.OperationOneofCase.AcquireLock);
         host.Submit(Put());
         host.Take(Command.OperationOneofCase.PutConfig);
-        Assert.IsType<Completion.Refused>(host.Completed[host.Submit(Put())]);
+        Assert.IsType<Completion.Rejected>(host.Completed[host.Submit(Put())]);
 
         host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
-        host.Answer(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
+        host.Response(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
     }
@@ -144,8 +144,8 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Answer(_host.Take(), error);
-        Assert.Equal(error, Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Error);
+        _host.Response(_host.Take(), error);
+        Assert.Equal(error, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
@@ -153,8 +153,8 @@ public sealed class RetryTests
     {
         object caller = _host.Submit(Put());
         _host.Connect();
-        _host.Answer(_host.Take(), ErrorCode.InvalidTtl);
-        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        _host.Response(_host.Take(), ErrorCode.InvalidTtl);
+        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -163,7 +163,7 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Answer(put, ErrorCode.NoQuorum);
+        _host.Response(put, ErrorCode.NoQuorum);
         KeepAliveThrough(TimeSpan.FromSeconds(10));
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
 
@@ -174,7 +174,7 @@ public sealed class RetryTests
         ClientFrame revoke = Assert.Single(_host.Sent, frame => frame.Command is not null);
         Assert.Equal(put.Command.RequestId, revoke.Command.CancelWait.RequestId);
         _host.Sent.Clear();
-        _host.Answer(revoke, ErrorCode.NotWaiting);
+        _host.Response(revoke, ErrorCode.NotWaiting);
         ClientFrame next = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.True(next.Command.AnsweredBelow > put.Command.RequestId);
     }
@@ -195,14 +195,14 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Answer(_host.Take(), ErrorCode.SessionNotFound);
+        _host.Response(_host.Take(), ErrorCode.SessionNotFound);
         Assert.Single(_host.Lost);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.Equal(8, put.Command.SessionId);
-        _host.Answer(put, Outcome.Done);
-        Assert.IsType<Completion.Answered>(_host.Completed[caller]);
+        _host.Response(put, Outcome.Done);
+        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -219,12 +219,12 @@ public sealed class RetryTests
             _host.Connect();
         }
 
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
 
         if (isRepeated)
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Error);
+            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
@@ -235,7 +235,7 @@ public sealed class RetryTests
         _host.Take();
         _host.Disconnect();
         _host.Connect();
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
     }
 
@@ -279,13 +279,13 @@ public sealed class RetryTests
         }
         Completion.TimedOut timedOut = Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
         Assert.Contains("StorageUnavailable", timedOut.Message, StringComparison.Ordinal);
-        Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Refusal);
+        Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Rejection);
 
         // The error of a later request must not report the rejection of the earlier request.
         caller = _host.Submit(Read("k"));
         _host.Disconnect("gone");
         _host.PassTicking(TimeSpan.FromSeconds(11));
-        Assert.Null(Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Refusal);
+        Assert.Null(Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Rejection);
 
         static QueryOperation Read(string key) => new(new Query { GetConfig = new GetConfig { Key = key } });
     }
@@ -328,7 +328,7 @@ public sealed class RetryTests
         _host.Submit(Put());
         ClientFrame put = _host.Take();
         int old = _host.Link;
-        _host.Answer(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
+        _host.Response(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
         Assert.Equal([old], _host.Disconnects);
         Assert.Equal("http://leader:7400", _host.Connects[^1]);
         _host.Connect();
@@ -346,7 +346,7 @@ public sealed class RetryTests
         MachineHost host = new(1024, endpoint);
         host.Submit(Put());
         host.Connect();
-        host.Answer(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
+        host.Response(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
         Assert.Empty(host.Disconnects);
     }
 
@@ -358,7 +358,7 @@ public sealed class RetryTests
         host.Connect();
         for (int i = 0; i < 4; i++)
         {
-            host.Answer(host.Take(), ErrorCode.NotLeader);
+            host.Response(host.Take(), ErrorCode.NotLeader);
             host.PassTicking(TimeSpan.FromMilliseconds(300));
         }
         Assert.Equal("http://two", host.Connects[^1]);
@@ -369,7 +369,7 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        _host.PassTicking(_host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        _host.PassTicking(_host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Empty(_host.Disconnects);
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Single(_host.Disconnects);
@@ -381,14 +381,14 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        TimeSpan almost = _host.Options.SilenceMax - TimeSpan.FromMilliseconds(1);
+        TimeSpan almost = _host.Options.MaxSilence - TimeSpan.FromMilliseconds(1);
         for (int part = 0; part < 2; part++)
         {
             _host.PassTicking(almost);
             _host.Machine.Heard(_host.Link, TimeSpan.Zero, _host.Now);
         }
         Assert.Empty(_host.Disconnects);
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Single(_host.Disconnects);
     }
 
@@ -415,7 +415,7 @@ public sealed class RetryTests
     {
         _host.Submit(Put());
         _host.Machine.Connected(_host.Link, _host.Now);
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Equal(2, _host.Connects.Count);
     }
 
@@ -424,14 +424,14 @@ public sealed class RetryTests
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
-        host.PassTicking(2 * host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Single(host.Disconnects);
         host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
 
-        host.PassTicking(2 * host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
-        Assert.Equal(TimeSpan.FromSeconds(5), host.Options.ConnectMax(1000));
+        Assert.Equal(TimeSpan.FromSeconds(5), host.Options.MaxConnect(1000));
     }
 
     [Theory]
@@ -448,7 +448,7 @@ public sealed class RetryTests
 
         _host.Receive(new ServerFrame { CorrelationId = query.CorrelationId, Query = new QueryAnswer() });
         _host.Submit(new QueryOperation(new Query()));
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Single(_host.Disconnects);
     }
 
@@ -495,7 +495,7 @@ public sealed class RetryTests
             CorrelationId = _host.Take().CorrelationId,
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "no" },
         });
-        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Theory]
@@ -523,7 +523,7 @@ public sealed class RetryTests
         if (isRepeated)
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null).Command.PutConfig.Key);
         Assert.Equal(isRepeated, _host.Sent.Any(frame => frame.Command?.CancelWait is not null));
         Assert.False(_host.Completed.ContainsKey(other));
@@ -538,7 +538,7 @@ public sealed class RetryTests
         host.Submit(Put());
         host.Submit(Put());
         object third = host.Submit(Put());
-        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Refused>(host.Completed[third]).Code);
+        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Rejected>(host.Completed[third]).Code);
         host.Sent.Clear();
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
@@ -547,7 +547,7 @@ public sealed class RetryTests
     [Fact]
     public void Requests_that_wait_for_locks_do_not_exhaust_the_open_request_limit_of_the_client()
     {
-        MachineHost host = new(openRequestsMax: 2);
+        MachineHost host = new(maxOpenRequests: 2);
         var (holding, _) = host.AcquireNow("jammed");
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(new AcquireOperation("jammed", Timeout.InfiniteTimeSpan)))];
         Assert.Empty(host.Completed.Keys.Intersect(waiting));
@@ -556,20 +556,20 @@ public sealed class RetryTests
         Assert.Equal([-1, -1, 0], host.Sent.Select(frame => frame.Command.AcquireLock.WaitUs));
         host.Sent.Clear();
         object put = host.Submit(Put());
-        host.Answer(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
-        Assert.IsType<Completion.Answered>(host.Completed[put]);
+        host.Response(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
+        Assert.IsType<Completion.Responded>(host.Completed[put]);
 
         // The open request limit does not reject a caller that reaches the head of the client's local queue.
         host.Submit(new ReleaseOperation(holding));
-        host.Answer(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Response(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
     }
 
     [Fact]
     public void Many_waiters_for_one_semaphore_do_not_block_other_acquire_requests_of_the_same_client()
     {
-        MachineHost host = new(openRequestsMax: 4);
+        MachineHost host = new(maxOpenRequests: 4);
         host.AcquireNow();
         host.Sent.Clear();
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(Permit(Timeout.InfiniteTimeSpan)))];
@@ -579,16 +579,16 @@ public sealed class RetryTests
         host.Sent.Clear();
 
         object other = host.Submit(new AcquireOperation("other", Timeout.InfiniteTimeSpan));
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[other]);
         object tried = host.Submit(Permit(TimeSpan.Zero));
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
         Assert.IsType<Completion.NotAcquired>(host.Completed[tried]);
 
         // Each grant lets the next local waiter send its request to the cluster.
-        host.Answer(sent[0], Outcome.Granted, 51);
+        host.Response(sent[0], Outcome.Granted, 51);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[2]]);
 
         static AcquireOperation Permit(TimeSpan wait) =>
@@ -622,7 +622,7 @@ public sealed class RetryTests
         Assert.Equal(["SessionLost", "Send", "Completed"], _host.Order);
         Assert.IsType<Completion.Stopped>(_host.Completed[open]);
         Assert.False(_host.IsStopped);
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
         Assert.Equal(TimeSpan.MaxValue, _host.Machine.NextTick());
     }
@@ -643,7 +643,7 @@ public sealed class RetryTests
         if (isCancelled)
         {
             _host.Cancel(job);
-            _host.Answer(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
+            _host.Response(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
         }
 
         _host.Shutdown();
@@ -654,8 +654,8 @@ public sealed class RetryTests
         _host.Disconnect();
         _host.Connect();
         Assert.Equal(takenBack, _host.Take());
-        _host.Answer(takenBack, Outcome.Cancelled, 50);
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Response(takenBack, Outcome.Cancelled, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
     }
 
@@ -700,13 +700,13 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Shutdown();
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
         int ticks = 0;
         while (!_host.IsStopped)
         {
             _host.Pass(_host.Machine.NextTick() - _host.Now.Monotonic);
             if (_host.Sent.TryDequeue(out ClientFrame? again))
-                _host.Answer(again, ErrorCode.NoQuorum);
+                _host.Response(again, ErrorCode.NoQuorum);
             Assert.InRange(++ticks, 1, 100);
         }
     }
@@ -728,9 +728,9 @@ public sealed class RetryTests
             while (_host.Sent.TryDequeue(out ClientFrame? frame))
             {
                 if (frame.KeepAlive is not null)
-                    _host.AnswerKeepAlive(frame);
+                    _host.RespondToKeepAlive(frame);
                 else if (frame.Command is { PutConfig: not null })
-                    _host.Answer(frame, ErrorCode.NoQuorum);
+                    _host.Response(frame, ErrorCode.NoQuorum);
             }
         }
     }

@@ -16,7 +16,7 @@ public sealed class SessionDeadlineTests
     public void A_session_is_valid_for_its_TTL_minus_the_drift_margin_counted_from_when_it_was_requested()
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         _host.Pass(MachineHost.Validity - Instant);
         Assert.Empty(_host.Lost);
@@ -36,7 +36,7 @@ public sealed class SessionDeadlineTests
         ClientFrame second = _host.Take();
         Assert.Equal(first, second);
 
-        _host.Answer(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Pass(MachineHost.Validity - TimeSpan.FromSeconds(1) - Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
@@ -50,14 +50,14 @@ public sealed class SessionDeadlineTests
         _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
         ClientFrame first = _host.Take();
-        _host.Answer(first, ErrorCode.NoQuorum);
+        _host.Response(first, ErrorCode.NoQuorum);
         _host.Pass(MachineHost.Validity / 2);
 
         ClientFrame second = _host.Take();
         Assert.NotEqual(first.Command.CreateSession.Nonce, second.Command.CreateSession.Nonce);
-        _host.Answer(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Empty(_host.Opened);
-        _host.Answer(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         Assert.Equal(8, Assert.Single(_host.Opened).Id);
     }
 
@@ -83,7 +83,7 @@ public sealed class SessionDeadlineTests
         TimeSpan sent = _host.Now.Monotonic;
         _host.Pass(MachineHost.Validity / 9);
         _host.Take();
-        _host.AnswerKeepAlive(first);
+        _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
         _host.Pass(sent + MachineHost.Validity - Instant - _host.Now.Monotonic);
@@ -101,8 +101,8 @@ public sealed class SessionDeadlineTests
         _host.Pass(MachineHost.Validity / 9);
         ClientFrame second = _host.Take();
         TimeSpan sent = _host.Now.Monotonic;
-        _host.AnswerKeepAlive(second);
-        _host.AnswerKeepAlive(first);
+        _host.RespondToKeepAlive(second);
+        _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
         _host.Pass(sent + MachineHost.Validity - Instant - _host.Now.Monotonic);
@@ -146,7 +146,7 @@ public sealed class SessionDeadlineTests
             _host.PassTicking(TimeSpan.FromMilliseconds(10));
         _host.Connect();
         Assert.Equal(end, _host.Take());
-        _host.Answer(end, ErrorCode.SessionNotFound);
+        _host.Response(end, ErrorCode.SessionNotFound);
         _host.PassTicking(TimeSpan.FromHours(1));
         Assert.Empty(_host.Sent);
     }
@@ -156,8 +156,8 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(5) }, TimeSpan.Zero));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         _host.Pass(MachineHost.Validity);
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Sent);
@@ -188,7 +188,7 @@ public sealed class SessionDeadlineTests
         _host.Pass(TimeSpan.Zero, TimeSpan.FromHours(1));
         Assert.False(_host.Completed.ContainsKey(caller));
 
-        _host.AnswerKeepAlive(_host.TakeNext(sent => sent.KeepAlive is not null), ErrorCode.SessionNotFound);
+        _host.RespondToKeepAlive(_host.TakeNext(sent => sent.KeepAlive is not null), ErrorCode.SessionNotFound);
 
         Assert.Single(_host.Lost);
         Assert.False(_host.Completed.ContainsKey(caller));
@@ -212,7 +212,7 @@ public sealed class SessionDeadlineTests
         if (isPushed)
             _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
         else
-            _host.AnswerKeepAlive(keepAlive, ErrorCode.SessionNotFound);
+            _host.RespondToKeepAlive(keepAlive, ErrorCode.SessionNotFound);
         Assert.Single(_host.Lost);
     }
 
@@ -226,7 +226,7 @@ public sealed class SessionDeadlineTests
         var (_, caller, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5), sessionId: 8);
         Assert.Equal(8, frame.Command.SessionId);
         Assert.Equal(1, frame.Command.RequestId);
-        _host.Answer(frame, Outcome.Granted, 50);
+        _host.Response(frame, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Equal(SessionPhase.Over, holding.Session.Phase);
     }
@@ -250,7 +250,7 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
         _host.Pass(TimeSpan.FromMilliseconds(4929));
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);

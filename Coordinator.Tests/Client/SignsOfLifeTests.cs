@@ -5,25 +5,25 @@ namespace Coordinator.Tests.Client;
 public sealed class SignsOfLifeTests
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
-    private readonly SignsOfLife _life = new(Interval, Interval, TimeSpan.Zero);
+    private readonly ConnectionLiveness _life = new(Interval, Interval, TimeSpan.Zero);
 
     [Fact]
     public void With_a_response_pending_the_server_is_declared_dead_after_just_over_a_second_of_silence()
     {
         _life.Sent(Ms(1000));
-        Assert.Equal((LifeSign.None, Ms(250)), _life.Look(Ms(1000)));
-        Assert.Equal((LifeSign.Ask, Ms(1000)), _life.Look(Ms(1250)));
-        Assert.Equal((LifeSign.None, Ms(1)), _life.Look(Ms(2249)));
-        Assert.Equal(LifeSign.Dead, _life.Look(Ms(2250)).Sign);
+        Assert.Equal((LivenessAction.None, Ms(250)), _life.Look(Ms(1000)));
+        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Look(Ms(1250)));
+        Assert.Equal((LivenessAction.None, Ms(1)), _life.Look(Ms(2249)));
+        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(2250)).Sign);
     }
 
     [Fact]
     public void During_a_lock_wait_the_server_is_pinged_once_and_then_only_at_the_normal_interval()
     {
         _life.Sent(Ms(0));
-        Assert.Equal(LifeSign.Ask, _life.Look(Ms(250)).Sign);
+        Assert.Equal(LivenessAction.Ask, _life.Look(Ms(250)).Sign);
         _life.Heard(Ms(251));
-        Assert.Equal((LifeSign.None, Interval - Ms(9)), _life.Look(Ms(260)));
+        Assert.Equal((LivenessAction.None, Interval - Ms(9)), _life.Look(Ms(260)));
     }
 
     [Fact]
@@ -31,9 +31,9 @@ public sealed class SignsOfLifeTests
     {
         _life.Sent(Ms(0));
         _life.Sent(Ms(200));
-        Assert.Equal(LifeSign.Ask, _life.Look(Ms(250)).Sign);
+        Assert.Equal(LivenessAction.Ask, _life.Look(Ms(250)).Sign);
         _life.Sent(Ms(1200));
-        Assert.Equal(LifeSign.Dead, _life.Look(Ms(1250)).Sign);
+        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(1250)).Sign);
     }
 
     [Fact]
@@ -41,47 +41,47 @@ public sealed class SignsOfLifeTests
     {
         _life.Sent(Ms(0));
         _life.Took(Ms(200));
-        Assert.Equal((LifeSign.Ask, Interval), _life.Look(Ms(250)));
+        Assert.Equal((LivenessAction.Ask, Interval), _life.Look(Ms(250)));
         _life.Took(Ms(4000));
-        Assert.Equal(LifeSign.None, _life.Look(Ms(5500)).Sign);
-        Assert.Equal(LifeSign.Dead, _life.Look(Ms(9000)).Sign);
+        Assert.Equal(LivenessAction.None, _life.Look(Ms(5500)).Sign);
+        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(9000)).Sign);
     }
 
     [Fact]
     public void With_no_response_pending_the_server_is_pinged_after_the_full_interval_and_gets_the_full_timeout()
     {
-        Assert.Equal((LifeSign.None, Interval), _life.Look(Ms(0)));
-        Assert.Equal((LifeSign.Ask, Interval), _life.Look(Ms(5000)));
-        Assert.Equal((LifeSign.None, Ms(1)), _life.Look(Ms(9999)));
-        Assert.Equal(LifeSign.Dead, _life.Look(Ms(10000)).Sign);
+        Assert.Equal((LivenessAction.None, Interval), _life.Look(Ms(0)));
+        Assert.Equal((LivenessAction.Ask, Interval), _life.Look(Ms(5000)));
+        Assert.Equal((LivenessAction.None, Ms(1)), _life.Look(Ms(9999)));
+        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(10000)).Sign);
     }
 
     [Fact]
     public void A_client_that_was_paused_reads_pending_data_before_it_declares_the_server_dead()
     {
         _life.Sent(Ms(0));
-        Assert.Equal((LifeSign.Ask, Ms(1000)), _life.Look(Ms(250)));
+        Assert.Equal((LivenessAction.Ask, Ms(1000)), _life.Look(Ms(250)));
         // The client was paused for a minute, so the response may have arrived long ago.
-        Assert.Equal((LifeSign.None, Ms(1000)), _life.Look(Ms(60_000)));
-        Assert.Equal(LifeSign.Dead, _life.Look(Ms(61_000)).Sign);
+        Assert.Equal((LivenessAction.None, Ms(1000)), _life.Look(Ms(60_000)));
+        Assert.Equal(LivenessAction.Dead, _life.Look(Ms(61_000)).Sign);
     }
 
     [Fact]
     public void Without_a_timeout_the_client_sends_periodic_heartbeats_and_never_pings()
     {
-        SignsOfLife life = new(Interval, Timeout.InfiniteTimeSpan, TimeSpan.Zero);
+        ConnectionLiveness life = new(Interval, Timeout.InfiniteTimeSpan, TimeSpan.Zero);
         life.Sent(Ms(0));
-        Assert.Equal((LifeSign.None, Interval), life.Look(Ms(0)));
-        Assert.Equal((LifeSign.Tell, Interval), life.Look(Ms(5000)));
-        Assert.Equal((LifeSign.None, Interval - Ms(1)), life.Look(Ms(5001)));
+        Assert.Equal((LivenessAction.None, Interval), life.Look(Ms(0)));
+        Assert.Equal((LivenessAction.Tell, Interval), life.Look(Ms(5000)));
+        Assert.Equal((LivenessAction.None, Interval - Ms(1)), life.Look(Ms(5001)));
     }
 
     [Fact]
     public void A_zero_interval_disables_liveness_checks()
     {
-        SignsOfLife life = new(TimeSpan.Zero, Interval, TimeSpan.Zero);
+        ConnectionLiveness life = new(TimeSpan.Zero, Interval, TimeSpan.Zero);
         life.Sent(Ms(0));
-        Assert.Equal((LifeSign.None, Timeout.InfiniteTimeSpan), life.Look(Ms(60_000)));
+        Assert.Equal((LivenessAction.None, Timeout.InfiniteTimeSpan), life.Look(Ms(60_000)));
     }
 
     private static TimeSpan Ms(int milliseconds) => TimeSpan.FromMilliseconds(milliseconds);

@@ -28,8 +28,8 @@ public sealed class SingleSessionTests
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
         object late = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
 
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Refused>(_host.Completed[waiting]).Code);
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Refused>(_host.Completed[late]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[waiting]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[late]).Code);
         Assert.Empty(_host.Sent);
     }
 
@@ -38,15 +38,15 @@ public sealed class SingleSessionTests
     {
         Open();
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        Assert.Equal(ErrorCode.TooManyHoldings, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        Assert.Equal(ErrorCode.TooManyHoldings, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
     public void A_long_wait_does_not_block_later_requests_and_is_granted_normally()
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
-        _host.Answer(acquire, Outcome.Granted, 42);
+        _host.Response(acquire, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
     }
 
@@ -60,20 +60,20 @@ public sealed class SingleSessionTests
         _host.Disconnect();
         _host.Connect();
         Assert.Equal(acquire, _host.TakeNext(frame => frame.Command is not null));
-        _host.Answer(acquire, ErrorCode.RequestIdStale);
+        _host.Response(acquire, ErrorCode.RequestIdStale);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((acquire.Command.RequestId, false), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
         if (outcome == Outcome.None)
-            _host.Answer(cancel, ErrorCode.NotWaiting);
+            _host.Response(cancel, ErrorCode.NotWaiting);
         else
-            _host.Answer(cancel, outcome, outcome == Outcome.Granted ? 42 : 0);
+            _host.Response(cancel, outcome, outcome == Outcome.Granted ? 42 : 0);
 
         if (outcome != Outcome.Granted)
         {
             _host.Pass(TimeSpan.FromMilliseconds(20));
             ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
             Assert.True(again.Command.RequestId > cancel.Command.RequestId);
-            _host.Answer(again, Outcome.Granted, 42);
+            _host.Response(again, Outcome.Granted, 42);
         }
         Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
     }
@@ -87,7 +87,7 @@ public sealed class SingleSessionTests
         Assert.IsType<Completion.Cancelled>(_host.Completed[waiting]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
         _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
@@ -124,7 +124,7 @@ public sealed class SingleSessionTests
     {
         object caller = _host.Submit(new OpenSessionOperation());
         _host.Connect();
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         return Assert.IsType<Completion.Opened>(_host.Completed[caller]).Session;
     }
@@ -144,7 +144,7 @@ public sealed class SingleSessionTests
             _host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "k" } }));
             ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
             Assert.True(put.Command.RequestId - put.Command.AnsweredBelow < 1024);
-            _host.Answer(put, Outcome.Done);
+            _host.Response(put, Outcome.Done);
         }
         return (caller, acquire);
     }

@@ -72,7 +72,7 @@ public sealed class SlowConsumerTests
         watch.Take(4097, watch.Items.Sum(item => item.Bytes));
         watch.TakeWatch();
 
-        watch.Refuse(ErrorCode.Compacted);
+        watch.Reject(ErrorCode.Compacted);
 
         Assert.Equal(new Completion.StreamEnded(ErrorCode.Compacted, "", 9), watch.End);
     }

@@ -60,7 +60,7 @@ internal sealed class StreamHost
     public void Receive(int link, long correlationId, WatchPage page) =>
         Host.Receive(link, new ServerFrame { CorrelationId = correlationId, WatchPage = page });
 
-    public void Refuse(ErrorCode error) => Receive(new WatchPage { Error = error, CompactedRevision = 9 });
+    public void Reject(ErrorCode error) => Receive(new WatchPage { Error = error, CompactedRevision = 9 });
 
     /// <summary>Breaks the connection, opens the next one and returns the resent watch request.</summary>
     public ClientFrame Reconnect()

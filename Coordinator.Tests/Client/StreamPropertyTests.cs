@@ -52,7 +52,7 @@ public sealed class StreamPropertyTests
             }
             else if (random.Next(40) == 0)
             {
-                watch.Refuse(ErrorCode.NoQuorum);
+                watch.Reject(ErrorCode.NoQuorum);
                 watch.Host.PassTicking(TimeSpan.FromSeconds(5));
                 at = Position(log, watch.TakeWatch());
             }

@@ -153,7 +153,7 @@ public sealed class StreamTests
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
 
-        watch.Refuse(error);
+        watch.Reject(error);
         Assert.Empty(watch.Host.Sent);
         watch.Host.PassTicking(TimeSpan.FromSeconds(5));
 
@@ -176,7 +176,7 @@ public sealed class StreamTests
     {
         StreamHost watch = new();
 
-        watch.Refuse(error);
+        watch.Reject(error);
 
         Assert.Equal(new Completion.StreamEnded(error, "", 9), watch.End);
         watch.Host.PassTicking(TimeSpan.FromMinutes(1));
@@ -190,11 +190,11 @@ public sealed class StreamTests
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
 
         int tries = 1;
-        for (watch.Refuse(ErrorCode.QuotaExceeded); watch.End is null && tries < 100; tries++)
+        for (watch.Reject(ErrorCode.QuotaExceeded); watch.End is null && tries < 100; tries++)
         {
             watch.Host.PassTicking(TimeSpan.FromSeconds(5));
             watch.TakeWatch();
-            watch.Refuse(ErrorCode.QuotaExceeded);
+            watch.Reject(ErrorCode.QuotaExceeded);
         }
 
         Assert.Equal(new Completion.StreamEnded(ErrorCode.QuotaExceeded, "", 9), watch.End);
@@ -212,7 +212,7 @@ public sealed class StreamTests
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "unknown" },
         });
 
-        Assert.Equal(new Completion.Refused(ErrorCode.InvalidRequest, "unknown"), watch.End);
+        Assert.Equal(new Completion.Rejected(ErrorCode.InvalidRequest, "unknown"), watch.End);
     }
 
     [Fact]
@@ -274,8 +274,8 @@ public sealed class StreamTests
     public void Progress_is_reported_only_to_consumers_that_request_it()
     {
         StreamHost quiet = new();
-        StreamHost told = new(reportProgress: true);
-        foreach (StreamHost watch in new[] { quiet, told })
+        StreamHost reported = new(reportProgress: true);
+        foreach (StreamHost watch in new[] { quiet, reported })
         {
             watch.Receive(StreamHost.Page(9));
             watch.Receive(StreamHost.Page(9));
@@ -283,8 +283,8 @@ public sealed class StreamTests
         }
 
         Assert.Equal([9], quiet.Delivered);
-        Assert.Equal([8, 9], told.Delivered);
-        Assert.Empty(told.Items[0].Events);
+        Assert.Equal([8, 9], reported.Delivered);
+        Assert.Empty(reported.Items[0].Events);
     }
 
     [Fact]
@@ -314,18 +314,18 @@ public sealed class StreamTests
         MachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));
         host.Connect();
-        Tell(host, host.Take(), 20);
+        Report(host, host.Take(), 20);
         host.Disconnect();
         host.Connect();
         ClientFrame again = host.Take();
         Assert.Equal(0, again.Watch.Session.SeenNotice);
-        Tell(host, again, 19);
-        Tell(host, again, 20);
+        Report(host, again, 19);
+        Report(host, again, 20);
 
         Assert.Equal([20, 20], host.Arrived.Select(arrived => ((StreamItem.Session)arrived.Item).Notices.Notice));
     }
 
-    private static void Tell(MachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
+    private static void Report(MachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
     {
         CorrelationId = asked.CorrelationId,
         WatchPage = new WatchPage { Session = new SessionNotices { SessionId = 7, Notice = notice } },

@@ -13,18 +13,18 @@ public sealed class UpgradeHandlerTests
     [InlineData("http://silo:7400/v1/connect", "silo:7400")]
     public async Task The_Host_header_matches_the_address(string address, string host)
     {
-        using Answered stream = new();
+        using Responded stream = new();
         using UpgradeHandler handler = new(() => stream);
         using HttpMessageInvoker invoker = new(handler);
         using HttpRequestMessage request = new(HttpMethod.Get, address);
 
-        using HttpResponseMessage answer = await invoker.SendAsync(request, CancellationToken.None);
+        using HttpResponseMessage response = await invoker.SendAsync(request, CancellationToken.None);
 
         Assert.Contains($"\r\nHost: {host}\r\n", Encoding.Latin1.GetString(stream.Written.ToArray()), StringComparison.Ordinal);
     }
 
     /// <summary>A stream that is preloaded with the HTTP response and records the request.</summary>
-    private sealed class Answered() : MemoryStream("HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray())
+    private sealed class Responded() : MemoryStream("HTTP/1.1 101 Switching Protocols\r\n\r\n"u8.ToArray())
     {
         public List<byte> Written { get; } = [];
 

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>A running <see cref="UserProgram"/>. Disposing it kills the process.</summary>
 internal sealed class UserProcess : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private readonly Process _process;
 
     private UserProcess(Process process) => _process = process;
@@ -27,8 +27,8 @@ internal sealed class UserProcess : IDisposable
     /// <summary>Reads the next line of the process's output.</summary>
     public async Task<string> ReadAsync()
     {
-        using CancellationTokenSource patience = new(Patience);
-        return await _process.StandardOutput.ReadLineAsync(patience.Token)
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        return await _process.StandardOutput.ReadLineAsync(timeout.Token)
             ?? throw new InvalidOperationException("The test program exited before it wrote the expected line.");
     }
 
@@ -43,10 +43,10 @@ internal sealed class UserProcess : IDisposable
     }
 
     /// <summary>Passes each further output line to the callback, in order, until the process exits.</summary>
-    public async Task FollowAsync(Action<string> tell)
+    public async Task FollowAsync(Action<string> report)
     {
         while (await _process.StandardOutput.ReadLineAsync() is { } line)
-            tell(line);
+            report(line);
     }
 
     public void Write(string line) => _process.StandardInput.WriteLine(line);

@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Client;
 internal static class UserProgram
 {
     private const int PoolThreads = 6;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     public static int Main(string[] args)
     {
@@ -48,12 +48,12 @@ internal static class UserProgram
     /// </summary>
     private static void Hold(string address)
     {
-        using Standstill standstill = new();
+        using Standstill stall = new();
         using ManualResetEventSlim done = new();
         CoordinatorClient client = ClientOf(address);
-        LockHandle handle = client.Locks.AcquireAsync("a", Patience).GetAwaiter().GetResult();
+        LockHandle handle = client.Locks.AcquireAsync("a", WaitTimeout).GetAwaiter().GetResult();
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(handle.LostToken);
-        linked.Token.Register(() => Say($"lost {Stopwatch.GetTimestamp()} {(long)standstill.Longest.TotalMilliseconds}"));
+        linked.Token.Register(() => Say($"lost {Stopwatch.GetTimestamp()} {(long)stall.Longest.TotalMilliseconds}"));
         using CountdownEvent blocked = new(PoolThreads);
         for (int i = 0; i < PoolThreads; i++)
         {
@@ -78,7 +78,7 @@ internal static class UserProgram
         CoordinatorClient client = ClientOf(address, ttlSeconds: 60);
         Task[] callers = [.. Enumerable.Range(0, 5 * PoolThreads).Select(caller => Task.Run(() =>
         {
-            LockHandle handle = client.Locks.AcquireAsync($"lock/{caller % 3}", Patience).GetAwaiter().GetResult();
+            LockHandle handle = client.Locks.AcquireAsync($"lock/{caller % 3}", WaitTimeout).GetAwaiter().GetResult();
             client.Configuration.PutAsync($"key/{caller}", "value").GetAwaiter().GetResult();
             _ = client.Configuration.GetAsync($"key/{caller}").Result!.Value;
             _ = client.Configuration.SnapshotAsync("key/").Result.Entries;
@@ -100,10 +100,10 @@ internal static class UserProgram
     private static void WaitUnderTheLock(string address)
     {
         CoordinatorClient client = ClientOf(address);
-        LockHandle handle = client.Locks.AcquireAsync("a", Patience).GetAwaiter().GetResult();
+        LockHandle handle = client.Locks.AcquireAsync("a", WaitTimeout).GetAwaiter().GetResult();
         using CancellationTokenSource linked = CancellationTokenSource.CreateLinkedTokenSource(handle.LostToken);
         Say("held");
-        Say(linked.Token.WaitHandle.WaitOne(Patience) ? "stopped" : "went on");
+        Say(linked.Token.WaitHandle.WaitOne(WaitTimeout) ? "stopped" : "went on");
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests watches and transactions through the public API, over real sockets to a scripted server.</summary>
 public sealed class WatchClientTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Updates_carry_their_changes_and_resume_after_a_broken_connection()
@@ -19,7 +19,7 @@ public sealed class WatchClientTests
         await using IAsyncEnumerator<ConfigUpdate> watch = client.Configuration
             .WatchPrefixAsync("app/", new() { FromRevision = 5, WithPrevious = true }).GetAsyncEnumerator();
         Task<bool> next = watch.MoveNextAsync().AsTask();
-        (ClientFrame frame, ChannelWriter<ServerFrame> answers) = await NextAsync(asked);
+        (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
         Assert.Equal(new WatchConfig { Key = "app/", IsPrefix = true, FromRevision = 5, WithPrevious = true },
             frame.Watch.Config);
 
@@ -28,8 +28,8 @@ public sealed class WatchClientTests
             Entry = new Coordinator.Contracts.ConfigEntry { Key = "app/b", ModifyRevision = 5 },
             Previous = StreamHost.Put(4, "app/b").Entry,
         };
-        answers.TryWrite(Answer(frame, StreamHost.Page(6, StreamHost.Put(5), deletion)));
-        Assert.True(await next.WaitAsync(Patience));
+        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5), deletion)));
+        Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(5, watch.Current.Revision);
         Assert.Equal(
             [("app/a", ConfigChangeKind.Put, 5L, 0L), ("app/b", ConfigChangeKind.Deleted, 0L, 4L)],
@@ -38,10 +38,10 @@ public sealed class WatchClientTests
 
         next = watch.MoveNextAsync().AsTask();
         silo.Break();
-        (frame, answers) = await NextAsync(asked);
+        (frame, responses) = await NextAsync(asked);
         Assert.Equal(6, frame.Watch.Config.FromRevision);
-        answers.TryWrite(Answer(frame, StreamHost.Page(8, StreamHost.Put(7))));
-        Assert.True(await next.WaitAsync(Patience));
+        responses.TryWrite(Response(frame, StreamHost.Page(8, StreamHost.Put(7))));
+        Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(7, watch.Current.Revision);
     }
 
@@ -49,19 +49,19 @@ public sealed class WatchClientTests
     public async Task Updates_received_before_an_error_are_delivered_before_the_exception()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
+        Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Responses)> asked = Listen(silo);
         await using CoordinatorClient client = new(silo.Address);
         await using IAsyncEnumerator<ConfigUpdate> watch =
             client.Configuration.WatchAsync("app/a", new() { FromRevision = 5 }).GetAsyncEnumerator();
         Task<bool> next = watch.MoveNextAsync().AsTask();
-        (ClientFrame frame, ChannelWriter<ServerFrame> answers) = await NextAsync(asked);
+        (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
 
-        answers.TryWrite(Answer(frame, StreamHost.Page(6, StreamHost.Put(5))));
-        answers.TryWrite(Answer(frame, new WatchPage { Error = ErrorCode.Compacted, CompactedRevision = 40 }));
+        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        responses.TryWrite(Response(frame, new WatchPage { Error = ErrorCode.Compacted, CompactedRevision = 40 }));
 
-        Assert.True(await next.WaitAsync(Patience));
+        Assert.True(await next.WaitAsync(WaitTimeout));
         RevisionCompactedException e = await Assert.ThrowsAsync<RevisionCompactedException>(
-            () => watch.MoveNextAsync().AsTask().WaitAsync(Patience));
+            () => watch.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Equal(40, e.CompactedRevision);
     }
 
@@ -69,7 +69,7 @@ public sealed class WatchClientTests
     public async Task The_watch_is_stopped_on_the_server_when_its_consumer_stops_enumerating_or_cancels()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> asked = Listen(silo);
+        Channel<(ClientFrame Frame, ChannelWriter<ServerFrame> Responses)> asked = Listen(silo);
         await using CoordinatorClient client = new(silo.Address);
         using CancellationTokenSource cancellation = new();
         await using IAsyncEnumerator<ConfigUpdate> cancelled = client.Configuration
@@ -77,13 +77,13 @@ public sealed class WatchClientTests
         Task<bool> next = cancelled.MoveNextAsync().AsTask();
         ClientFrame first = (await NextAsync(asked)).Frame;
         await cancellation.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => next.WaitAsync(Patience));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => next.WaitAsync(WaitTimeout));
         Assert.Equal(first.CorrelationId, (await NextAsync(asked)).Frame.CorrelationId);
 
         Task breaking = BreakOffAsync(client);
-        (ClientFrame frame, ChannelWriter<ServerFrame> answers) = await NextAsync(asked);
-        answers.TryWrite(Answer(frame, StreamHost.Page(6, StreamHost.Put(5))));
-        await breaking.WaitAsync(Patience);
+        (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
+        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        await breaking.WaitAsync(WaitTimeout);
         ClientFrame abandon = (await NextAsync(asked)).Frame;
         Assert.NotNull(abandon.Abandon);
         Assert.Equal(frame.CorrelationId, abandon.CorrelationId);
@@ -98,7 +98,7 @@ public sealed class WatchClientTests
 
         await client.DisposeAsync();
 
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class WatchClientTests
             Task<bool> next = watch.MoveNextAsync().AsTask();
             await Assert.ThrowsAsync<TooManyOpenRequestsException>(() => client.Configuration.GetAsync("k"));
             await client.DisposeAsync();
-            await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(Patience));
+            await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(WaitTimeout));
         }
     }
 
@@ -119,22 +119,22 @@ public sealed class WatchClientTests
     public async Task Leases_can_be_renewed_and_released_at_the_open_request_limit()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        silo.Intercept = (frame, answers) =>
+        silo.Intercept = (frame, responses) =>
         {
             if (frame.Command is not { OperationCase: Command.OperationOneofCase.RenewLease or Command.OperationOneofCase.ReleaseLease })
                 return false;
             CommandResult done = new() { Outcome = Outcome.Done, TtlUs = 1_000_000 };
-            return answers.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = new CommandAnswer { Result = done } });
+            return responses.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Command = new CommandAnswer { Result = done } });
         };
         await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [silo.Address], OpenRequestsMax = 1 });
         await using IAsyncEnumerator<ConfigUpdate> watch = client.Configuration.WatchAsync("k").GetAsyncEnumerator();
         Task<bool> next = watch.MoveNextAsync().AsTask();
 
-        Assert.Equal(TimeSpan.FromSeconds(1), await client.Leases.RenewAsync("l", 7).WaitAsync(Patience));
-        Assert.True(await client.Leases.ReleaseAsync("l", 7).WaitAsync(Patience));
+        Assert.Equal(TimeSpan.FromSeconds(1), await client.Leases.RenewAsync("l", 7).WaitAsync(WaitTimeout));
+        Assert.True(await client.Leases.ReleaseAsync("l", 7).WaitAsync(WaitTimeout));
 
         await client.DisposeAsync();
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => next.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -142,7 +142,7 @@ public sealed class WatchClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         ConcurrentQueue<Command> sent = [];
-        silo.Intercept = (frame, answers) =>
+        silo.Intercept = (frame, responses) =>
         {
             if (frame.Command?.Transaction is null)
                 return false;
@@ -153,7 +153,7 @@ public sealed class WatchClientTests
             }
             else
             {
-                answers.TryWrite(new ServerFrame
+                responses.TryWrite(new ServerFrame
                 {
                     CorrelationId = frame.CorrelationId,
                     Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Done, Revision = 9 } },
@@ -165,7 +165,7 @@ public sealed class WatchClientTests
         await using CoordinatorClient client = new(silo.Address);
 
         TransactionResult result = await client.Configuration.Transaction()
-            .If(Check.Missing("k")).Then(Step.Put("k", "v"), Step.Get("k")).ExecuteAsync().WaitAsync(Patience);
+            .If(Check.Missing("k")).Then(Step.Put("k", "v"), Step.Get("k")).ExecuteAsync().WaitAsync(WaitTimeout);
 
         Assert.True(result.Succeeded);
         Assert.Equal(9, result.Revision);
@@ -191,15 +191,15 @@ public sealed class WatchClientTests
     {
         Channel<(ClientFrame, ChannelWriter<ServerFrame>)> asked =
             Channel.CreateUnbounded<(ClientFrame, ChannelWriter<ServerFrame>)>();
-        silo.Intercept = (frame, answers) =>
-            (frame.Watch is not null || frame.Abandon is not null) && asked.Writer.TryWrite((frame, answers));
+        silo.Intercept = (frame, responses) =>
+            (frame.Watch is not null || frame.Abandon is not null) && asked.Writer.TryWrite((frame, responses));
         return asked;
     }
 
-    private static Task<(ClientFrame Frame, ChannelWriter<ServerFrame> Answers)> NextAsync(
-        Channel<(ClientFrame, ChannelWriter<ServerFrame>)> asked) => asked.Reader.ReadAsync().AsTask().WaitAsync(Patience);
+    private static Task<(ClientFrame Frame, ChannelWriter<ServerFrame> Responses)> NextAsync(
+        Channel<(ClientFrame, ChannelWriter<ServerFrame>)> asked) => asked.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
 
-    private static ServerFrame Answer(ClientFrame frame, WatchPage page) =>
+    private static ServerFrame Response(ClientFrame frame, WatchPage page) =>
         new() { CorrelationId = frame.CorrelationId, WatchPage = page };
 
     private static async Task BreakOffAsync(CoordinatorClient client)

@@ -50,9 +50,9 @@ public sealed class MembershipConformanceTests
             "leave-joint" => changer.LeaveJoint(),
             _ => throw new FormatException($"Line {directive.Line}: unknown command {directive.Command}."),
         };
-        if (outcome is MembershipOutcome.Refused refused)
+        if (outcome is MembershipOutcome.Rejected rejected)
         {
-            return Text(refused.Reason);
+            return Text(rejected.Reason);
         }
 
         MembershipOutcome.Changed changed = (MembershipOutcome.Changed)outcome;
@@ -67,14 +67,14 @@ public sealed class MembershipConformanceTests
         return text.ToString();
     }
 
-    private static string Text(MembershipRefusal reason) => reason switch
+    private static string Text(MembershipRejection reason) => reason switch
     {
-        MembershipRefusal.AlreadyJoint => "config is already joint",
-        MembershipRefusal.NotJoint => "can't leave a non-joint config",
-        MembershipRefusal.SimpleWhileJoint => "can't apply simple config change in joint config",
-        MembershipRefusal.NoVoterToJoin => "can't make a zero-voter config joint",
-        MembershipRefusal.RemovesAllVoters => "removed all voters",
-        MembershipRefusal.SeveralVotersAtOnce => "more than one voter changed without entering joint config",
+        MembershipRejection.AlreadyJoint => "config is already joint",
+        MembershipRejection.NotJoint => "can't leave a non-joint config",
+        MembershipRejection.SimpleWhileJoint => "can't apply simple config change in joint config",
+        MembershipRejection.NoVoterToJoin => "can't make a zero-voter config joint",
+        MembershipRejection.RemovesAllVoters => "removed all voters",
+        MembershipRejection.SeveralVotersAtOnce => "more than one voter changed without entering joint config",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 }

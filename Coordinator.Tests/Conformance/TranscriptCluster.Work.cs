@@ -85,9 +85,9 @@ internal sealed partial class TranscriptCluster
         foreach (Message message in chosen)
         {
             _output.Line((drop ? "dropped: " : "") + TranscriptText.Of(message));
-            if (!drop && Node(to).Raft.Step(message) is not StepResult.Accepted and var refused)
+            if (!drop && Node(to).Raft.Step(message) is not StepResult.Accepted and var rejected)
             {
-                _output.Line(Refusal(refused));
+                _output.Line(Rejection(rejected));
             }
         }
 
@@ -96,7 +96,7 @@ internal sealed partial class TranscriptCluster
 
     private static bool IsOwn(Message m) => m.From == m.To || m.From.IsLocalThread || m.To.IsLocalThread;
 
-    private static string Refusal(StepResult result) => result switch
+    private static string Rejection(StepResult result) => result switch
     {
         StepResult.ProposalDropped => "raft proposal dropped",
         StepResult.UnknownPeer => "raft: cannot step as peer not found",

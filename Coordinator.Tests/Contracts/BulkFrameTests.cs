@@ -21,7 +21,7 @@ public sealed class BulkFrameTests
     public void Bulk_frames_of_any_size_arrive_in_order_and_all_other_frames_arrive_too(int seed)
     {
         Random random = new(seed);
-        List<ServerFrame> pages = [], answers = [];
+        List<ServerFrame> pages = [], responses = [];
         for (int step = 0; step < 600; step++)
         {
             int size = random.Next(8) == 0 ? random.Next(Limits.ValueBytesMax + 1) : random.Next(40_000);
@@ -32,8 +32,8 @@ public sealed class BulkFrameTests
                     _outgoing.AddBulk(pages[^1], pages[^1].CalculateSize());
                     break;
                 case 1:
-                    answers.Add(Answer(step, size));
-                    _outgoing.Add(answers[^1]);
+                    responses.Add(Response(step, size));
+                    _outgoing.Add(responses[^1]);
                     break;
                 default:
                     Receive();
@@ -45,7 +45,7 @@ public sealed class BulkFrameTests
 
         Assert.Equal(0, _outgoing.PendingBytes);
         Assert.Equal(pages, _received.Where(frame => frame.WatchPage is not null));
-        Assert.Equal(answers, _received.Where(frame => frame.Query is not null).OrderBy(frame => frame.CorrelationId));
+        Assert.Equal(responses, _received.Where(frame => frame.Query is not null).OrderBy(frame => frame.CorrelationId));
     }
 
     [Fact]
@@ -73,10 +73,10 @@ public sealed class BulkFrameTests
         for (int i = 1; i <= 100; i++)
             _outgoing.AddBulk(Page(i, size), Page(i, size).CalculateSize());
         Receive();
-        ServerFrame answer = Answer(1_000, 10);
-        _outgoing.Add(answer);
+        ServerFrame response = Response(1_000, 10);
+        _outgoing.Add(response);
         Receive();
-        Assert.Contains(answer, _received);
+        Assert.Contains(response, _received);
     }
 
     [Fact]
@@ -84,7 +84,7 @@ public sealed class BulkFrameTests
     {
         ServerFrame page = Page(1, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
-        ServerFrame large = Answer(2, Limits.ValueBytesMax), halfMessage = Answer(3, FrameLimits.FrameBytesMax - 100);
+        ServerFrame large = Response(2, Limits.ValueBytesMax), halfMessage = Response(3, FrameLimits.FrameBytesMax - 100);
         for (int messages = 0; !_received.Contains(page); messages++)
         {
             _outgoing.Add(large);
@@ -99,7 +99,7 @@ public sealed class BulkFrameTests
     public void A_large_bulk_frame_does_not_wait_for_all_other_large_frames_that_were_queued_before_it()
     {
         for (int i = 1; i <= 10; i++)
-            _outgoing.Add(Answer(i, Limits.ValueBytesMax));
+            _outgoing.Add(Response(i, Limits.ValueBytesMax));
         ServerFrame page = Page(11, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
         // The decoder would fail if more frames were interleaved than the limit allows.
@@ -123,7 +123,7 @@ public sealed class BulkFrameTests
         WatchPage = new WatchPage { Events = { new ConfigEvent { Entry = Entry(bytes) } } },
     };
 
-    private static ServerFrame Answer(long id, int bytes) =>
+    private static ServerFrame Response(long id, int bytes) =>
         new() { CorrelationId = id, Query = new QueryAnswer { Entries = { Entry(bytes) } } };
 
     private static ConfigEntry Entry(int bytes) => new() { Key = "k", Value = ByteString.CopyFrom(new byte[bytes]) };

@@ -129,9 +129,9 @@ public sealed class CommandRulesTests
 
     private static void Expect(ErrorCode expected, Command command)
     {
-        (ErrorCode Code, string Message)? refusal = CommandRules.Check(command);
-        Assert.Equal(expected, refusal?.Code ?? ErrorCode.Ok);
-        Assert.NotEqual("", refusal?.Message);
+        (ErrorCode Code, string Message)? rejection = CommandRules.Check(command);
+        Assert.Equal(expected, rejection?.Code ?? ErrorCode.Ok);
+        Assert.NotEqual("", rejection?.Message);
     }
 
     [Theory]

@@ -18,9 +18,9 @@ public sealed class GroupRulesTests
     public void A_request_whose_group_does_not_match_its_names_is_rejected()
     {
         Assert.Equal(new GroupRoute(2, null), GroupRules.Route(Put($"{In[2]}/key"), 2, Groups));
-        AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(Put($"{In[2]}/key"), 1, Groups));
-        AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(new Query { GetConfig = new GetConfig { Key = In[2] } }, 1, Groups));
-        AssertRefused(
+        AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(Put($"{In[2]}/key"), 1, Groups));
+        AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(new Query { GetConfig = new GetConfig { Key = In[2] } }, 1, Groups));
+        AssertRejected(
             ErrorCode.SpansGroups,
             GroupRules.Route(new Watch { Election = new ObserveElection { Name = In[2] } }, 1, Groups));
     }
@@ -61,7 +61,7 @@ public sealed class GroupRulesTests
             },
         ];
         foreach (Command command in commands)
-            AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(command, 0, Groups));
+            AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(command, 0, Groups));
         // Verify that the list above is complete. The other command types are not routed by a resource name.
         Assert.Equal(
             commands.Select(command => command.OperationCase).Order()
@@ -83,7 +83,7 @@ public sealed class GroupRulesTests
         GroupRoute route = GroupRules.Route(
             new Command { AcquireLock = new AcquireLock { Name = $"{In[0]}/a", Also = { new AlsoAcquire { Name = $"{In[3]}/b" } } } },
             null, Groups);
-        AssertRefused(ErrorCode.SpansGroups, route);
+        AssertRejected(ErrorCode.SpansGroups, route);
         Assert.Contains($"{In[0]}/a", route.Refusal!.Value.Message, StringComparison.Ordinal);
         Assert.Contains($"{In[3]}/b", route.Refusal.Value.Message, StringComparison.Ordinal);
     }
@@ -92,11 +92,11 @@ public sealed class GroupRulesTests
     public void A_prefix_without_a_complete_namespace_requires_an_explicit_group_number()
     {
         var list = new Query { ListConfig = new ListConfig { Prefix = "ns" } };
-        AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(list, null, Groups));
+        AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(list, null, Groups));
         Assert.Equal(new GroupRoute(3, null), GroupRules.Route(list, 3, Groups));
         var whole = new Query { ListConfig = new ListConfig { Prefix = $"{In[2]}/" } };
         Assert.Equal(new GroupRoute(2, null), GroupRules.Route(whole, null, Groups));
-        AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(whole, 1, Groups));
+        AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(whole, 1, Groups));
     }
 
     [Fact]
@@ -113,17 +113,17 @@ public sealed class GroupRulesTests
                 },
             },
         };
-        AssertRefused(ErrorCode.SpansGroups, GroupRules.Route(half, 0, Groups));
+        AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(half, 0, Groups));
     }
 
     [Fact]
     public void A_request_without_a_resource_name_requires_a_valid_group_number()
     {
         var list = new Query { ListSessions = new ListSessions() };
-        AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(list, null, Groups));
+        AssertRejected(ErrorCode.InvalidRequest, GroupRules.Route(list, null, Groups));
         Assert.Equal(new GroupRoute(1, null), GroupRules.Route(list, 1, Groups));
-        AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(list, Groups, Groups));
-        AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(list, -1, Groups));
+        AssertRejected(ErrorCode.InvalidRequest, GroupRules.Route(list, Groups, Groups));
+        AssertRejected(ErrorCode.InvalidRequest, GroupRules.Route(list, -1, Groups));
     }
 
     [Fact]
@@ -131,10 +131,10 @@ public sealed class GroupRulesTests
     {
         Assert.Equal(new GroupRoute(0, null), GroupRules.Route(Put("any"), null, 1));
         Assert.Equal(new GroupRoute(0, null), GroupRules.Route(new Query { ListSessions = new ListSessions() }, 0, 1));
-        AssertRefused(ErrorCode.InvalidRequest, GroupRules.Route(Put("any"), 1, 1));
+        AssertRejected(ErrorCode.InvalidRequest, GroupRules.Route(Put("any"), 1, 1));
     }
 
     private static Command Put(string key) => new() { PutConfig = new PutConfig { Key = key } };
 
-    private static void AssertRefused(ErrorCode code, GroupRoute route) => Assert.Equal(code, route.Refusal?.Code);
+    private static void AssertRejected(ErrorCode code, GroupRoute route) => Assert.Equal(code, route.Refusal?.Code);
 }

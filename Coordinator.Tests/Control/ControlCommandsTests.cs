@@ -35,7 +35,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string[] import = ["config", "import", json, env, "--prefix", "files/"];
 
         ControlResult trial = await Program.AskAsync([.. import, "--dry-run"]);
-        Assert.Equal("+ files/Name = Süd\n+ files/Shop/Currency = CHF\n+ files/Shop/Sizes = [\"S\",\"M\"]\n3 to write, 0 to delete, 0 unchanged\n", trial.Output);
+        Assert.Equal(
+            "+ files/Name = Süd\n+ files/Shop/Currency = CHF\n+ files/Shop/Sizes = [\"S\",\"M\"]\n3 to write, 0 to delete, 0 unchanged\n", trial.Output);
         Assert.Equal(0, await group.Client.Configuration.CountAsync("files/"));
 
         Assert.Equal("3 written, 0 deleted, 0 unchanged\n", (await Program.AskAsync(import)).Output);
@@ -54,7 +55,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         string first = FileOf("first.json", """{ "Shop": { "Currency": "EUR", "Name": "ours" }, "Empty": [], "None": null }""", Encoding.UTF8);
         string env = FileOf("more.env", "Sizes__0=S\nSizes__1=M\nShop/Open=true\n", Encoding.UTF8);
-        string last = FileOf("last.json", """{ "Shop": { "Currency": "CHF", "/api": "v1" }, "Sizes": ["L"], "Empty": ["x"], "None": { "a//b": 1 } }""", Encoding.UTF8);
+        string last =
+            FileOf("last.json", """{ "Shop": { "Currency": "CHF", "/api": "v1" }, "Sizes": ["L"], "Empty": ["x"], "None": { "a//b": 1 } }""", Encoding.UTF8);
 
         ControlResult trial = await Program.AskAsync("config", "import", first, env, last, "--prefix", "joined/", "--dry-run");
 
@@ -78,11 +80,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         string good = FileOf("good.json", "{ \"a\": 1 }", Encoding.UTF8), bad = FileOf("bad.json", "{\n  \"a\": 1,\n  \"b\" 2\n}", Encoding.UTF8);
 
-        ControlResult refused = await Program.AskAsync("config", "import", good, bad, "--prefix", "bad/");
+        ControlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "bad/");
 
-        Assert.Equal(2, refused.Code);
-        Assert.Contains("bad.json cannot be parsed.", refused.Error, StringComparison.Ordinal);
-        Assert.Contains("(line 3, column 7)", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(2, rejected.Code);
+        Assert.Contains("bad.json cannot be parsed.", rejected.Error, StringComparison.Ordinal);
+        Assert.Contains("(line 3, column 7)", rejected.Error, StringComparison.Ordinal);
         Assert.Equal(0, await group.Client.Configuration.CountAsync("bad/"));
     }
 
@@ -90,12 +92,13 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task A_typo_in_a_setting_name_is_rejected_instead_of_overwriting_its_section()
     {
         await group.Client.Configuration.PutAsync("slip/Shop/ApiKey", "kept");
-        string good = FileOf("shop.json", """{ "Shop": { "Currency": "EUR" } }""", Encoding.UTF8), bad = FileOf("slip.env", "Shop____Theme=dark\n", Encoding.UTF8);
+        string good = FileOf("shop.json", """{ "Shop": { "Currency": "EUR" } }""", Encoding.UTF8),
+            bad = FileOf("slip.env", "Shop____Theme=dark\n", Encoding.UTF8);
 
-        ControlResult refused = await Program.AskAsync("config", "import", good, bad, "--prefix", "slip/");
+        ControlResult rejected = await Program.AskAsync("config", "import", good, bad, "--prefix", "slip/");
 
-        Assert.Equal(2, refused.Code);
-        Assert.Contains("slip.env", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(2, rejected.Code);
+        Assert.Contains("slip.env", rejected.Error, StringComparison.Ordinal);
         Assert.Equal(1, await group.Client.Configuration.CountAsync("slip/"));
     }
 
@@ -176,7 +179,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task Likely_secrets_are_masked_in_listings_and_exported_to_a_file_that_only_its_owner_can_read()
     {
-        string file = FileOf("secret.json", """{ "ConnectionStrings": { "Main": "Host=x;Password=y" }, "Smtp": { "Password": "hunter2" }, "Name": "shop" }""", Encoding.UTF8);
+        string file = FileOf("secret.json",
+            """{ "ConnectionStrings": { "Main": "Host=x;Password=y" }, "Smtp": { "Password": "hunter2" }, "Name": "shop" }""", Encoding.UTF8);
         string exported = Path.Combine(_folder, "exported.json");
 
         string trial = (await Program.AskAsync("config", "import", file, "--prefix", "hidden/", "--dry-run")).Output;
@@ -203,9 +207,9 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         File.WriteAllBytes(file, Encoding.Latin1.GetBytes("City=Zürich\n"));
         File.WriteAllBytes(value, Encoding.Latin1.GetBytes("Zürich"));
 
-        ControlResult refused = await Program.AskAsync("config", "import", file, "--prefix", "old/");
-        Assert.Equal(2, refused.Code);
-        Assert.Contains("--encoding windows-1252", refused.Error, StringComparison.Ordinal);
+        ControlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", "old/");
+        Assert.Equal(2, rejected.Code);
+        Assert.Contains("--encoding windows-1252", rejected.Error, StringComparison.Ordinal);
         Assert.Equal(0, await Program.RunHereAsync("config", "import", file, "--prefix", "old/", "--encoding", "windows-1252"));
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "old/Town", "--file", value, "--encoding", "windows-1252"));
         Assert.Equal(2, await Program.RunHereAsync("config", "import", file, "--prefix", "old/", "--encoding", "latin-99"));
@@ -255,10 +259,10 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     {
         await group.Client.Configuration.PutAsync("put/a", "1");
 
-        ControlResult refused = await Program.AskAsync("config", "put", "put/a", "--timeout=5s");
+        ControlResult rejected = await Program.AskAsync("config", "put", "put/a", "--timeout=5s");
 
-        Assert.Equal(2, refused.Code);
-        Assert.Contains("after --", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(2, rejected.Code);
+        Assert.Contains("after --", rejected.Error, StringComparison.Ordinal);
         Assert.Equal("1", (await group.Client.Configuration.GetAsync("put/a"))!.GetString());
         Assert.Equal(0, await Program.RunHereAsync("config", "put", "put/a", "--", "--timeout=5s"));
         Assert.Equal("--timeout=5s", (await group.Client.Configuration.GetAsync("put/a"))!.GetString());
@@ -269,9 +273,9 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task An_unresponsive_server_leaves_time_to_try_the_other_endpoints()
     {
-        using TcpListener silent = new(IPAddress.Loopback, 0);
-        silent.Start();
-        ControlProgram asking = new($"http://{silent.LocalEndpoint}");
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        ControlProgram asking = new($"http://{unresponsive.LocalEndpoint}");
         int code = -1;
         // Retry, because the four-second timeout is occasionally too short on a busy machine.
         for (int tries = 0; tries < 5 && code != 0; tries++)
@@ -282,10 +286,11 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task Lease_acquire_exits_with_the_unknown_outcome_code_if_the_server_does_not_respond()
     {
-        using TcpListener silent = new(IPAddress.Loopback, 0);
-        silent.Start();
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
 
-        Assert.Equal(4, await new ControlProgram($"http://{silent.LocalEndpoint}").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "3s"));
+        Assert.Equal(
+            4, await new ControlProgram($"http://{unresponsive.LocalEndpoint}").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "3s"));
         Assert.Equal(3, await new ControlProgram("http://127.0.0.1:1").RunHereAsync("lease", "acquire", "a", "--ttl", "5m", "--timeout", "1s"));
     }
 
@@ -333,7 +338,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Contains(days, day => past.Output.Contains(day, StringComparison.Ordinal));
         Assert.Equal(1, await Program.RunHereAsync("held", "times/nobody"));
 
-        string[] changes = (await Program.RunAsync("audit", "--since", at, "--prefix", "times/", "--json")).Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        string[] changes = (await Program.RunAsync("audit", "--since", at, "--prefix", "times/", "--json"))
+            .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         Assert.Contains(changes, change => change.Contains("\"times/a\"", StringComparison.Ordinal));
         Assert.Contains(changes, change => change.Contains("force-release", StringComparison.Ordinal));
     }
@@ -440,9 +446,9 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         // Cron emails any output, so a skipped run must be silent.
         string[] passing = ["job", "run", "reports/nightly", "--schedule", schedule];
         Assert.Equal(new ControlResult(0, "", ""), await Program.RunAsync([.. passing, "--", "false"]));
-        ControlResult told = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
-        Assert.Equal((0, ""), (told.Code, told.Output));
-        Assert.Contains($"/{first.Id} has been running the job for", told.Error, StringComparison.Ordinal);
+        ControlResult reported = await Program.RunAsync([.. passing, "--verbose", "--", "false"]);
+        Assert.Equal((0, ""), (reported.Code, reported.Output));
+        Assert.Contains($"/{first.Id} has been running the job for", reported.Error, StringComparison.Ordinal);
 
         using Process second = Program.Start(line);
         long session = (await group.Client.Locks.DescribeAsync("reports/nightly"))!.Holders.Single().SessionId;
@@ -498,7 +504,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task The_access_policy_can_be_edited_as_a_file_and_an_outdated_file_is_rejected()
     {
-        string policy = FileOf("policy.json", """{ "enabled": false, "roles": [{ "name": "Käufer", "grants": [{ "permissions": ["read"], "prefix": "" }] }], "bindings": [] }""", Encoding.UTF8);
+        string policy = FileOf("policy.json",
+            """{ "enabled": false, "roles": [{ "name": "Käufer", "grants": [{ "permissions": ["read"], "prefix": "" }] }], "bindings": [] }""", Encoding.UTF8);
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
 
         ControlResult got = await Program.AskAsync("access", "get");
@@ -567,10 +574,10 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         Assert.Equal(0, await Program.RunHereAsync("access", "put", policy));
         try
         {
-            ControlResult refused = await Program.AskAsync("config", "import", file, "--prefix", folder);
+            ControlResult rejected = await Program.AskAsync("config", "import", file, "--prefix", folder);
 
-            Assert.Equal(1, refused.Code);
-            Assert.Contains($"\"{folder}/Other\" was rejected", refused.Error, StringComparison.Ordinal);
+            Assert.Equal(1, rejected.Code);
+            Assert.Contains($"\"{folder}/Other\" was rejected", rejected.Error, StringComparison.Ordinal);
             Assert.Equal(0, await group.Client.Configuration.CountAsync($"{folder}/"));
         }
         finally
@@ -603,27 +610,30 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [InlineData("holders")]
     public async Task Without_a_quorum_the_error_reports_NoQuorum_and_does_not_blame_the_endpoint(params string[] words)
     {
-        HttpMemoryGateway leaderless = new() { Querying = _ => Task.FromResult(new Coordinator.Contracts.QueryAnswer { Error = Coordinator.Contracts.ErrorCode.NoQuorum }) };
+        HttpMemoryGateway leaderless = new()
+        {
+            Querying = _ => Task.FromResult(new Coordinator.Contracts.QueryAnswer { Error = Coordinator.Contracts.ErrorCode.NoQuorum }),
+        };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(leaderless);
 
-        using CancellationTokenSource patience = new(ServedGroup.Patience);
-        ControlResult refused;
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
+        ControlResult rejected;
         // On a busy machine, the response may not arrive within one second.
         do
-            refused = await new ControlProgram(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
-        while (!refused.Error.Contains("NoQuorum", StringComparison.Ordinal) && !patience.IsCancellationRequested);
+            rejected = await new ControlProgram(silo.Address.ToString()).AskAsync([.. words, "--timeout", "1s"]);
+        while (!rejected.Error.Contains("NoQuorum", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
 
-        Assert.Equal(3, refused.Code);
-        Assert.Contains("NoQuorum", refused.Error, StringComparison.Ordinal);
-        Assert.DoesNotContain("--endpoint", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(3, rejected.Code);
+        Assert.Contains("NoQuorum", rejected.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("--endpoint", rejected.Error, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Ending_the_grace_period_of_a_restored_cluster_requires_acknowledging_the_risk()
     {
-        ControlResult refused = await Program.AskAsync("end-hold-back");
-        Assert.Equal(2, refused.Code);
-        Assert.Contains("may still be running", refused.Error, StringComparison.Ordinal);
+        ControlResult rejected = await Program.AskAsync("end-hold-back");
+        Assert.Equal(2, rejected.Code);
+        Assert.Contains("may still be running", rejected.Error, StringComparison.Ordinal);
         Assert.Equal("Group 0 is granting locks.\n", (await Program.AskAsync("end-hold-back", "--former-holders-stopped")).Output);
     }
 
@@ -650,7 +660,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         const string Operator = "crd_operator-of-this-test";
         await using StateGateway state = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(
-            [state], options => (options.RequireAuthentication, options.OperatorToken) = (true, Operator), new HurriedTime(only: Coordinator.Server.Access.Caller.LookInterval));
+            [state], options => (options.RequireAuthentication, options.OperatorToken) = (true, Operator),
+            new HurriedTime(only: Coordinator.Server.Access.Caller.LookInterval));
         (string id, string token) = await MakeTokenAsync();
         string file = FileOf("batch.token", token, new UTF8Encoding(false)), begun = Path.Combine(_folder, "begun"), end = Path.Combine(_folder, "end");
         using Process held = new ControlProgram(silo.Address.ToString()).Start(
@@ -676,7 +687,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         if (isReplaced)
             Assert.Equal(HttpStatusCode.NotFound, (await AskAsOperatorAsync("GET", "/v1/locks/nightly")).Status);
 
-        Task<HttpAnswer> AskAsOperatorAsync(string method, string path, string? json = null) =>
+        Task<HttpReply> AskAsOperatorAsync(string method, string path, string? json = null) =>
             silo.SendAsync(method, path, json, request => request.Headers.Add("Authorization", $"Bearer {Operator}"));
 
         async Task<(string Id, string Token)> MakeTokenAsync()
@@ -771,10 +782,10 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Fact]
     public async Task A_usage_error_prints_one_line_that_points_to_the_help()
     {
-        ControlResult refused = await Program.AskAsync("config", "import", "a.json");
+        ControlResult rejected = await Program.AskAsync("config", "import", "a.json");
 
-        Assert.Equal(2, refused.Code);
-        Assert.Equal("coordctl: Option '--prefix' is required. Run \"coordctl config import --help\" for usage.\n", refused.Error);
+        Assert.Equal(2, rejected.Code);
+        Assert.Equal("coordctl: Option '--prefix' is required. Run \"coordctl config import --help\" for usage.\n", rejected.Error);
         Assert.Equal(125, await Program.RunHereAsync("lock", "a"));
         Assert.Equal(2, await Program.RunHereAsync("conf", "get", "x"));
     }
@@ -783,12 +794,12 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     public async Task Status_accepts_a_wildcard_listen_address_as_the_URL()
     {
         string listen = $"http://*:{new Uri(group.Address).Port}";
-        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
         ControlResult status;
         // Exit code 1 means that the server responded but the group has no leader at the moment.
         do
             status = await new ControlProgram("http://127.0.0.1:1").RunAsync("status", "--url", listen);
-        while (status.Code == 1 && !patience.IsCancellationRequested);
+        while (status.Code == 1 && !timeout.IsCancellationRequested);
 
         Assert.Equal(0, status.Code);
         Assert.Contains("version ", status.Output, StringComparison.Ordinal);

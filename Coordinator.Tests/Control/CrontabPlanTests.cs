@@ -111,7 +111,7 @@ public sealed class CrontabPlanTests
         job.Runs.Add([Past(RunOutcome.Lost), Past(RunOutcome.HandedOver), Past(RunOutcome.Failed), Past(RunOutcome.Lost), Past(RunOutcome.HandedOver)]);
         Assert.IsType<CrontabStep.Start>(CrontabPlan.Next(job, 5, stays: true));
         job.Runs.Insert(0, Past(RunOutcome.Lost));
-        Assert.True(Assert.IsType<CrontabStep.End>(CrontabPlan.Next(job, 5, stays: true)).IsTrouble);
+        Assert.True(Assert.IsType<CrontabStep.End>(CrontabPlan.Next(job, 5, stays: true)).IsProblem);
 
         static JobRunInfo Past(RunOutcome outcome) => new() { DueUnixMs = 5, Outcome = outcome };
     }

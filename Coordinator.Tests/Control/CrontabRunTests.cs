@@ -20,7 +20,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
 
     private readonly TestCluster _cluster = new(new TestClusterOptions { StartTime = Midnight });
     private readonly List<(JobRun Run, string Machine)> _runs = [];
-    private readonly List<string> _told = [];
+    private readonly List<string> _reported = [];
     private readonly Lock _lock = new();
 
     /// <summary>The command that a machine runs. By default, it succeeds immediately.</summary>
@@ -56,7 +56,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
             Assert.Equal(night + 1, _runs.Count);
             Assert.Equal(due, _runs[^1].Run.ScheduledFor);
         }
-        Assert.Equal(2 * Nights, _told.Count(line => line.Contains("machine-", StringComparison.Ordinal)));
+        Assert.Equal(2 * Nights, _reported.Count(line => line.Contains("machine-", StringComparison.Ordinal)));
         Assert.True(_runs.Select(run => run.Machine).Distinct().Count() > 1);
     }
 
@@ -87,7 +87,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(7, await CallAsync(machine, "@daily"));
         Assert.Equal(0, await CallAsync(machine, "@daily"));
-        Assert.Contains("The job failed on one: exit code 7", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("The job failed on one: exit code 7", Assert.Single(_reported), StringComparison.Ordinal);
 
         await _cluster.SkipAsync(TimeSpan.FromDays(1));
         Do = (run, failures) => Task.FromResult(failures == 2
@@ -109,7 +109,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         await signal.CancelAsync();
         Assert.Equal(7, await call);
         Assert.Single(_runs);
-        Assert.Contains("will not be retried on this machine", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("will not be retried on this machine", Assert.Single(_reported), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -125,7 +125,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         _cluster.CrashAll();
         end.SetResult(Succeeded);
         await _cluster.AdvanceAsync(2 * Minute);
-        Assert.Contains(_told, line => line.Contains("has not recorded the run's result yet", StringComparison.Ordinal));
+        Assert.Contains(_reported, line => line.Contains("has not recorded the run's result yet", StringComparison.Ordinal));
         _cluster.Restart();
         await _cluster.AdvanceAsync(Minute);
 
@@ -158,9 +158,9 @@ public sealed class CrontabRunTests : IAsyncLifetime
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *"));
         Assert.Equal(0, await CallAsync(machine, "0 3 * * *"));
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
-        Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", refused.Message, StringComparison.Ordinal);
-        Assert.Contains("--restore", refused.Message, StringComparison.Ordinal);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
+        Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", rejected.Message, StringComparison.Ordinal);
+        Assert.Contains("--restore", rejected.Message, StringComparison.Ordinal);
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *", options: new CrontabOptions(Restore: true)));
         Assert.Equal("0 2 * * *", (await machine.Jobs.GetAsync(Job))!.Schedule);
     }
@@ -173,9 +173,9 @@ public sealed class CrontabRunTests : IAsyncLifetime
         await machine.Jobs.PauseAsync(Job);
         await _cluster.SkipAsync(TimeSpan.FromHours(1));
         Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions()));
-        Assert.Empty(_told);
+        Assert.Empty(_reported);
         Assert.Equal(0, await CallAsync(machine, "@hourly"));
-        Assert.Contains("paused", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("paused", Assert.Single(_reported), StringComparison.Ordinal);
         Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions(Now: true)));
         Assert.Equal(2, _runs.Count);
     }
@@ -203,7 +203,8 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     private Task<int> CallAsync(
-        CoordinatorClient machine, string schedule, TimeSpan ahead = default, CrontabOptions? options = null, CancellationToken signal = default) => new CrontabRun(
+        CoordinatorClient machine, string schedule,
+        TimeSpan ahead = default, CrontabOptions? options = null, CancellationToken signal = default) => new CrontabRun(
         machine, Job, JobSchedule.Parse(schedule, "UTC", Job), options ?? new CrontabOptions(IsVerbose: true), _cluster.TimeOf(machine, ahead),
         (run, failures) =>
         {
@@ -214,6 +215,6 @@ public sealed class CrontabRunTests : IAsyncLifetime
         line =>
         {
             lock (_lock)
-                _told.Add(line);
+                _reported.Add(line);
         }).RunAsync(signal);
 }

@@ -51,15 +51,15 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
         using (Process kill = Process.Start("kill", ["-TERM", ids[0], $"{holder.Id}"]))
             await kill.WaitForExitAsync();
-        Task<string?> told = holder.StandardError.ReadLineAsync();
-        while (!told.IsCompleted)
+        Task<string?> reported = holder.StandardError.ReadLineAsync();
+        while (!reported.IsCompleted)
         {
             await Task.Delay(100);
             UnixSignals.Send(holder.Id, UnixSignal.Terminate);
         }
 
         Assert.False(Directory.Exists($"/proc/{ids[0]}"));
-        Assert.EndsWith($"before releasing the lock: {ids[1]}.", await told, StringComparison.Ordinal);
+        Assert.EndsWith($"before releasing the lock: {ids[1]}.", await reported, StringComparison.Ordinal);
         Assert.Single((await group.Client.Locks.DescribeAsync("signals/a"))!.Holders);
 
         UnixSignals.Send(int.Parse(ids[1], CultureInfo.InvariantCulture), UnixSignal.Kill);
@@ -104,7 +104,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");
-        string[] command = [.. Program(isMac).Launcher.Except(["setsid"]), ControlProgram.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
+        string[] command = [.. Program(isMac).Launcher.Except(["setsid"]),
+            ControlProgram.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
         ProcessStartInfo start = new("setsid", ["sh", "-c", "sleep 300 & echo $!; exec \"$0\" \"$@\"", .. command]) { RedirectStandardOutput = true };
         start.Environment["COORDINATOR_ENDPOINTS"] = group.Address;
         using Process holder = Process.Start(start)!;
@@ -150,11 +151,11 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// </returns>
     private async Task<bool> StopLateAsync(string name)
     {
-        string job = $"signals/{name}", told = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
+        string job = $"signals/{name}", reported = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
         using Process machine = Program(isMac: false).Start(
             "job", "run", job, "--schedule", "@daily", "--time-limit", "1s", "--retries", "3", "--", "sh", "-c",
-            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", told, end);
-        while (!File.Exists(told))
+            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", reported, end);
+        while (!File.Exists(reported))
         {
             if (machine.HasExited || await group.Client.Jobs.GetAsync(job) is { Runs.Count: > 0 })
             {
@@ -164,7 +165,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
             await Task.Delay(10);
         }
         UnixSignals.Send(machine.Id, UnixSignal.Terminate);
-        while ((await File.ReadAllLinesAsync(told)).Length < 2)
+        while ((await File.ReadAllLinesAsync(reported)).Length < 2)
             await Task.Delay(10);
         await File.WriteAllTextAsync(end, "");
         await machine.WaitForExitAsync();

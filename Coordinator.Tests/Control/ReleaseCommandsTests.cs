@@ -19,9 +19,9 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shell", group.Address, "canary", max: 10);
 
-        ControlResult refused = await RunAsync("config", "release", "shell/", "--file", FileOf("11"));
-        Assert.Equal((1, ""), (refused.Code, refused.Output));
-        Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", refused.Error, StringComparison.Ordinal);
+        ControlResult rejected = await RunAsync("config", "release", "shell/", "--file", FileOf("11"));
+        Assert.Equal((1, ""), (rejected.Code, rejected.Output));
+        Assert.Contains($"{canary.Name}: ShopOptions: At most 10 items.", rejected.Error, StringComparison.Ordinal);
 
         ControlResult released = await RunAsync("config", "release", "shell/", "--file", FileOf("6"), "--first", "canary");
         Assert.StartsWith("1 setting was changed for instances with the label canary (release ", released.Output, StringComparison.Ordinal);
@@ -30,21 +30,23 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
 
         Assert.StartsWith("1 setting was changed for all instances", (await RunAsync("config", "publish", "shell/")).Output, StringComparison.Ordinal);
         Assert.Equal("6", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
-        Assert.Equal("Nothing was changed. The settings already have these values.\n", (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
-        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        Assert.Equal("Nothing was changed. The settings already have these values.\n",
+            (await RunAsync("config", "release", "shell/", "--file", FileOf("6"))).Output);
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
         string instances;
         // Retry, because after a leader change the new leader learns about an application instance only from the
         // instance's next report.
         do
             instances = (await RunAsync("config", "instances", "shell/")).Output;
-        while (!instances.Contains("canary", StringComparison.Ordinal) && !patience.IsCancellationRequested);
+        while (!instances.Contains("canary", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
         Assert.Contains("canary", instances, StringComparison.Ordinal);
 
         // A rollout id that does not match is rejected. A script whose own rollout changed nothing therefore cannot
         // drop a different rollout.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
-        Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n", (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
+        Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n",
+            (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.StartsWith("Nothing was changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);
 

@@ -38,7 +38,8 @@ public sealed class TablesTests
         string[][] rows =
         [
             ["orders/42", "lock", "worker-3/812, shipping", "3 min 2 s", "1797832120470002", "2"],
-            ["tenants/contoso-europe/orders/monthly-reconciliation/2026-12", "semaphore", "worker-3/812, shipping for all shops", "1 d 2 h", "1797832120470007", "12"],
+            ["tenants/contoso-europe/orders/monthly-reconciliation/2026-12",
+                "semaphore", "worker-3/812, shipping for all shops", "1 d 2 h", "1797832120470007", "12"],
         ];
 
         terminal.Write(Output.TableOf(columns, Output.Cut(columns, rows, terminal.Profile.Width)));
@@ -47,7 +48,8 @@ public sealed class TablesTests
         // The table has four lines in addition to its rows: three borders and the header.
         Assert.Equal(rows.Length + 4, lines.Length);
         Assert.All(lines, line => Assert.InRange(line.TrimEnd().Length, 0, 100));
-        Assert.All(["orders/42", "worker-3/", "1797832120470007", "tenants/c", "2026-12"], cell => Assert.Contains(cell, written.ToString(), StringComparison.Ordinal));
+        Assert.All(["orders/42", "worker-3/", "1797832120470007", "tenants/c", "2026-12"],
+            cell => Assert.Contains(cell, written.ToString(), StringComparison.Ordinal));
     }
 
     [Fact]

@@ -54,6 +54,6 @@ public sealed class TimeTextTests
     [InlineData("", "is not a valid time. Use")]
     [InlineData("2026-03-29 02:30", "2026-03-29 02:30 does not exist in Europe/Berlin")]
     [InlineData("2026-10-25 02:30", "Use \"2026-10-25 02:30:00 +02:00\" or \"2026-10-25 02:30:00 +01:00\"")]
-    public void An_invalid_or_ambiguous_time_is_rejected_with_guidance(string text, string told) =>
-        Assert.Contains(told, Assert.Throws<FormatException>(() => TimeText.Parse(text, Now, Berlin)).Message, StringComparison.Ordinal);
+    public void An_invalid_or_ambiguous_time_is_rejected_with_guidance(string text, string reported) =>
+        Assert.Contains(reported, Assert.Throws<FormatException>(() => TimeText.Parse(text, Now, Berlin)).Message, StringComparison.Ordinal);
 }

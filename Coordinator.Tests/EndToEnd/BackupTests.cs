@@ -129,11 +129,12 @@ public sealed class BackupTests
         Assert.Contains("1 of 3 voters remain", plan, StringComparison.Ordinal);
         Assert.Contains("unknown: any later entries on peers", plan, StringComparison.Ordinal);
         string cluster = plan.Split(' ', ',')[1];
-        ControlResult told = await new ControlProgram("").RunAsync("recover", "plan", "--data", home.DataFolder, "--json");
-        JsonElement json = JsonDocument.Parse(told.Output).RootElement;
+        ControlResult reported = await new ControlProgram("").RunAsync("recover", "plan", "--data", home.DataFolder, "--json");
+        JsonElement json = JsonDocument.Parse(reported.Output).RootElement;
         Assert.Equal(
             (cluster, false, "[2,3]", 1),
-            (json.GetProperty("clusterId").GetString(), json.GetProperty("hasQuorum").GetBoolean(), json.GetProperty("lostVoters").GetRawText(), json.GetProperty("survivors").GetArrayLength()));
+            (json.GetProperty("clusterId").GetString(), json.GetProperty("hasQuorum").GetBoolean(),
+                json.GetProperty("lostVoters").GetRawText(), json.GetProperty("survivors").GetArrayLength()));
 
         await RunAsync(ExitCode.Failed, "recover", "rebuild", file, "--data", home.DataFolder, "--yes", Guid.Empty.ToString());
         Assert.False(File.Exists(file));
@@ -141,8 +142,8 @@ public sealed class BackupTests
         Assert.Contains($"cluster        {cluster}", await RunAsync(ExitCode.Stopped, "snapshot", "show", file), StringComparison.Ordinal);
 
         File.Delete(file);
-        told = await new ControlProgram("").RunAsync("recover", "rebuild", file, "--data", home.DataFolder, "--yes", cluster, "--json");
-        Assert.Equal(file, JsonDocument.Parse(told.Output).RootElement.GetProperty("file").GetString());
+        reported = await new ControlProgram("").RunAsync("recover", "rebuild", file, "--data", home.DataFolder, "--yes", cluster, "--json");
+        Assert.Equal(file, JsonDocument.Parse(reported.Output).RootElement.GetProperty("file").GetString());
     }
 
     [Theory]

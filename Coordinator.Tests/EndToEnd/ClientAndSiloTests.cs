@@ -178,23 +178,23 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
 
     private static async Task<JsonNode> GetJsonAsync(SiloHome home, string path)
     {
-        using HttpResponseMessage answer = await Http.GetAsync(new Uri(home.Address, path));
-        return (await answer.Content.ReadFromJsonAsync<JsonNode>())!;
+        using HttpResponseMessage response = await Http.GetAsync(new Uri(home.Address, path));
+        return (await response.Content.ReadFromJsonAsync<JsonNode>())!;
     }
 
     private static async Task<JsonNode> PostJsonAsync(
         SiloHome home, string path, object body, CancellationToken cancellationToken = default)
     {
-        using HttpResponseMessage answer =
+        using HttpResponseMessage response =
             await Http.PostAsJsonAsync(new Uri(home.Address, path), body, cancellationToken);
-        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-        return (await answer.Content.ReadFromJsonAsync<JsonNode>(cancellationToken))!;
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+        return (await response.Content.ReadFromJsonAsync<JsonNode>(cancellationToken))!;
     }
 
     private static async Task UntilAsync(Func<Task<bool>> condition)
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (!await condition())
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 }

@@ -98,5 +98,5 @@ internal enum ClosingRound
     /// Servers reject clients that do not use TLS or have no access token. They also reject other servers that use the
     /// old secret.
     /// </summary>
-    RefuseTheFormer,
+    RejectTheFormer,
 }

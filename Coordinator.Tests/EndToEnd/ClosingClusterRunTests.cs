@@ -20,7 +20,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Trait("Category", "Processes")]
 public sealed class ClosingClusterRunTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [LongRunFact("COORDINATOR_CLOSING", "scripts/closing-run")]
     public async Task An_unsecured_cluster_gets_TLS_access_control_and_a_new_secret_without_a_failed_request()
@@ -49,7 +49,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
         await closed.ProgressAsync();
 
         await cluster.MakeCertificateAsync();
-        await RestartAsync(cluster, ClosingRound.RefuseTheFormer, closed);
+        await RestartAsync(cluster, ClosingRound.RejectTheFormer, closed);
         cluster.ForgetFormerAuthority();
         await AssertNothingFailedAsync(closed);
 
@@ -85,7 +85,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
         await using (CoordinatorClient client = ClientOf(cluster, "https", token))
             await client.Configuration.PutAsync("closed/end", "");
         await using (CoordinatorClient stranger = ClientOf(cluster, "https", token: null))
-            await Assert.ThrowsAnyAsync<CoordinatorException>(() => stranger.Configuration.PutAsync("closed/end", "").WaitAsync(Patience));
+            await Assert.ThrowsAnyAsync<CoordinatorException>(() => stranger.Configuration.PutAsync("closed/end", "").WaitAsync(WaitTimeout));
         RemoteCertificateValidationCallback trust = SiloTrust.Of(new CoordinatorClientOptions { CertificateAuthority = cluster.Authority })!;
         foreach (Uri silo in cluster.Urls("https").Select(url => new Uri(url)))
         {
@@ -104,7 +104,7 @@ public sealed class ClosingClusterRunTests(ITestOutputHelper output)
         Endpoints = cluster.Urls(scheme),
         CertificateAuthority = cluster.Authority,
         Token = token,
-        RequestTimeout = Patience,
+        RequestTimeout = WaitTimeout,
     });
 
     private static object Policy(bool enabled) => new

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Trait("Category", "Processes")]
 public sealed class ClusterScriptTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(120);
     private static readonly HttpClient Http = new();
 
     private readonly SiloHome _home = new();
@@ -50,8 +50,8 @@ public sealed class ClusterScriptTests : IDisposable
         info.Environment["COORDINATOR_CLUSTER_FOLDER"] = _home.DataFolder;
         info.Environment["COORDINATOR_SILO"] = Path.Combine(SiloProcess.ProgramFolder, "Coordinator.Silo.dll");
         using Process script = Process.Start(info)!;
-        string output = await script.StandardOutput.ReadToEndAsync().WaitAsync(Patience);
-        await script.WaitForExitAsync().WaitAsync(Patience);
+        string output = await script.StandardOutput.ReadToEndAsync().WaitAsync(WaitTimeout);
+        await script.WaitForExitAsync().WaitAsync(WaitTimeout);
         return (script.ExitCode, output);
     }
 }

@@ -19,10 +19,10 @@ public sealed partial class ClusterTests
     {
         await using CoordinatorClient client = cluster.Client();
         await using var writing = new Writing(client, _ledger, _gaps);
-        await _gaps.ProgressAsync(50, Patience);
+        await _gaps.ProgressAsync(50, WaitTimeout);
         _gaps.Begin();
         await LostDatabase.IsMadeUpForAsync(new PeersOfSilos(cluster, client), isAsked: true);
-        await _gaps.ProgressAsync(50, Patience);
+        await _gaps.ProgressAsync(50, WaitTimeout);
         await writing.EndAsync();
         await CheckAsync();
     }
@@ -33,13 +33,13 @@ public sealed partial class ClusterTests
     {
         await using CoordinatorClient client = cluster.Client();
         await using var writing = new Writing(client, _ledger, _gaps);
-        await _gaps.ProgressAsync(50, Patience);
+        await _gaps.ProgressAsync(50, WaitTimeout);
         _gaps.Begin();
         await cluster.ExtendAsync(2);
         long[] added = [await PeersOfSilos.AddAsync(client, Guid.NewGuid(), silo: "d"), await PeersOfSilos.AddAsync(client, Guid.NewGuid(), silo: "e")];
         await cluster.AwaitVotersAsync(5, 2, "a", "b", "c", "d", "e");
         await Task.WhenAll(cluster.KillAsync(0), cluster.KillAsync(1));
-        await _gaps.ProgressAsync(50, Patience);
+        await _gaps.ProgressAsync(50, WaitTimeout);
         cluster.Start(0);
         cluster.Start(1);
         await cluster.AwaitVotersAsync(5, 2, "a", "b", "c", "d", "e");
@@ -96,7 +96,7 @@ public sealed partial class ClusterTests
         public async Task EndAsync()
         {
             await _stopping.CancelAsync();
-            await Task.WhenAll(_writers).WaitAsync(Patience);
+            await Task.WhenAll(_writers).WaitAsync(WaitTimeout);
         }
 
         public async ValueTask DisposeAsync()

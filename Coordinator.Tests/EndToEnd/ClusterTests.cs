@@ -15,7 +15,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelper output)
     : ServingSilosScenario(output), IClassFixture<RunningCluster>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     protected override string LossesVariable => "COORDINATOR_CLUSTER_KILLS";
 
@@ -34,11 +34,11 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
         Task<LockHandle> last = third.Locks.AcquireAsync("shared/between/silos", Timeout.InfiniteTimeSpan);
         Assert.Null(await third.Locks.TryAcquireAsync("shared/between/silos", TimeSpan.FromMilliseconds(300)));
         await held.DisposeAsync();
-        Task<LockHandle> next = await Task.WhenAny(waiting, last).WaitAsync(Patience);
+        Task<LockHandle> next = await Task.WhenAny(waiting, last).WaitAsync(WaitTimeout);
         LockHandle granted = await next;
         Assert.True(granted.FencingToken > held.FencingToken);
         await granted.DisposeAsync();
-        await using LockHandle afterwards = await (next == waiting ? last : waiting).WaitAsync(Patience);
+        await using LockHandle afterwards = await (next == waiting ? last : waiting).WaitAsync(WaitTimeout);
         Assert.True(afterwards.FencingToken > granted.FencingToken);
     }
 

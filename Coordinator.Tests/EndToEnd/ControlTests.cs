@@ -38,7 +38,8 @@ public sealed class ControlTests : IDisposable
         string listed = (await Program.RunAsync("config", "ls", "app/", "--json")).Output;
         Assert.Equal(2, JsonDocument.Parse(listed).RootElement.GetProperty("version").GetInt64());
 
-        Assert.Equal(7, (await Program.RunAsync("lock", "a", "--", "sh", "-c", "test $COORDINATOR_NAME = a -a $COORDINATOR_FENCING_TOKEN -gt 0 &&\nexit 7")).Code);
+        Assert.Equal(
+            7, (await Program.RunAsync("lock", "a", "--", "sh", "-c", "test $COORDINATOR_NAME = a -a $COORDINATOR_FENCING_TOKEN -gt 0 &&\nexit 7")).Code);
         const string HasFloor = "test $COORDINATOR_FENCING_FLOOR -gt 0 -a $COORDINATOR_FENCING_FLOOR -le $COORDINATOR_FENCING_TOKEN";
         Assert.Equal(0, (await Program.RunAsync("lock", "a", "--limit", "3", "--", "sh", "-c", HasFloor)).Code);
         // The command must not inherit an ignored SIGPIPE, so a broken pipe ends it as usual.

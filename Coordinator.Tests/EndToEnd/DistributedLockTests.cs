@@ -12,7 +12,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Trait("Category", "Processes")]
 public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly string _address;
     private readonly CoordinatorClient[] _clients;
@@ -72,7 +72,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         else
             held.Dispose();
 
-        await using IDistributedSynchronizationHandle next = await waiting.WaitAsync(Patience);
+        await using IDistributedSynchronizationHandle next = await waiting.WaitAsync(WaitTimeout);
         Assert.True(next.GetHolding().FencingToken > 0);
         held.Dispose();
         Assert.Throws<ObjectDisposedException>(() => held.HandleLostToken);
@@ -86,27 +86,27 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         IDistributedUpgradeableReaderWriterLock theirs = _other.CreateUpgradeableReaderWriterLock("prices");
         IDistributedSynchronizationHandle[] readers =
         [
-            prices.AcquireReadLock(Patience), (await prices.TryAcquireReadLockAsync())!,
-            await theirs.AcquireReadLockAsync(Patience), theirs.TryAcquireReadLock()!,
+            prices.AcquireReadLock(WaitTimeout), (await prices.TryAcquireReadLockAsync())!,
+            await theirs.AcquireReadLockAsync(WaitTimeout), theirs.TryAcquireReadLock()!,
         ];
-        await using IDistributedLockUpgradeableHandle upgradeable = await prices.AcquireUpgradeableReadLockAsync(Patience);
+        await using IDistributedLockUpgradeableHandle upgradeable = await prices.AcquireUpgradeableReadLockAsync(WaitTimeout);
         Assert.Null(await theirs.TryAcquireUpgradeableReadLockAsync());
         Assert.Null(prices.TryAcquireWriteLock());
         Assert.False(upgradeable.TryUpgradeToWriteLock());
         Assert.False(await upgradeable.TryUpgradeToWriteLockAsync(TimeSpan.FromMilliseconds(50)));
         long shared = upgradeable.GetHolding().FencingToken;
 
-        Task upgrade = upgradeable.UpgradeToWriteLockAsync(Patience).AsTask();
+        Task upgrade = upgradeable.UpgradeToWriteLockAsync(WaitTimeout).AsTask();
         foreach (IDistributedSynchronizationHandle reader in readers)
             await reader.DisposeAsync();
-        await upgrade.WaitAsync(Patience);
+        await upgrade.WaitAsync(WaitTimeout);
 
         Assert.True(upgradeable.GetHolding().FencingToken > shared);
         Assert.Null(theirs.TryAcquireReadLock());
         Assert.Throws<InvalidOperationException>(() => upgradeable.UpgradeToWriteLock());
         await upgradeable.DisposeAsync();
         Assert.Throws<ObjectDisposedException>(() => Begin(upgradeable.TryUpgradeToWriteLockAsync()));
-        (await theirs.AcquireWriteLockAsync(Patience)).Dispose();
+        (await theirs.AcquireWriteLockAsync(WaitTimeout)).Dispose();
     }
 
     /// <summary>
@@ -121,8 +121,8 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         IDistributedUpgradeableReaderWriterLock theirs = _other.CreateUpgradeableReaderWriterLock("race");
         for (int i = 0; i < 40; i++)
         {
-            IDistributedSynchronizationHandle reader = await theirs.AcquireReadLockAsync(Patience);
-            IDistributedLockUpgradeableHandle upgradeable = await ours.AcquireUpgradeableReadLockAsync(Patience);
+            IDistributedSynchronizationHandle reader = await theirs.AcquireReadLockAsync(WaitTimeout);
+            IDistributedLockUpgradeableHandle upgradeable = await ours.AcquireUpgradeableReadLockAsync(WaitTimeout);
             using CancellationTokenSource givesUp = new();
             Task upgrade = upgradeable.UpgradeToWriteLockAsync(cancellationToken: givesUp.Token).AsTask();
             Task release = reader.DisposeAsync().AsTask();
@@ -140,12 +140,12 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
             else
             {
                 Assert.False(upgradeable.HandleLostToken.IsCancellationRequested);
-                await using IDistributedSynchronizationHandle beside = await theirs.AcquireReadLockAsync(Patience);
+                await using IDistributedSynchronizationHandle beside = await theirs.AcquireReadLockAsync(WaitTimeout);
                 Assert.Null(await theirs.TryAcquireUpgradeableReadLockAsync());
             }
             await upgradeable.DisposeAsync();
             await using IDistributedSynchronizationHandle free =
-                Assert.IsAssignableFrom<IDistributedSynchronizationHandle>(await theirs.TryAcquireWriteLockAsync(Patience));
+                Assert.IsAssignableFrom<IDistributedSynchronizationHandle>(await theirs.TryAcquireWriteLockAsync(WaitTimeout));
         }
     }
 
@@ -158,7 +158,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         await using CoordinatorDistributedSynchronizationProvider third = new(_address);
         Assert.Null(await third.CreateSemaphore("pool", 2).TryAcquireAsync());
         Assert.Equal(int.MaxValue, _provider.CreateSemaphore("boundless", int.MaxValue).MaxCount);
-        _provider.CreateSemaphore("boundless", int.MaxValue).Acquire(Patience).Dispose();
+        _provider.CreateSemaphore("boundless", int.MaxValue).Acquire(WaitTimeout).Dispose();
         Assert.Throws<ArgumentOutOfRangeException>(() => _provider.CreateSemaphore("pool", 0));
     }
 
@@ -185,11 +185,11 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         ForgetHandle(_provider);
         GC.Collect();
         GC.WaitForPendingFinalizers();
-        await using IDistributedSynchronizationHandle? next = await _other.CreateLock("forgotten").TryAcquireAsync(Patience);
+        await using IDistributedSynchronizationHandle? next = await _other.CreateLock("forgotten").TryAcquireAsync(WaitTimeout);
         Assert.NotNull(next);
 
         static void ForgetHandle(CoordinatorDistributedSynchronizationProvider provider) =>
-            provider.CreateLock("forgotten").Acquire(Patience).GetHolding().ThrowIfLost();
+            provider.CreateLock("forgotten").Acquire(WaitTimeout).GetHolding().ThrowIfLost();
     }
 
     [Fact]
@@ -202,7 +202,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
         Assert.Null(await _other.CreateLock("only").TryAcquireAsync());
 
         static HoldingHandle HoldOnly(CoordinatorDistributedSynchronizationProvider provider) =>
-            provider.CreateLock("only").Acquire(Patience).GetHolding();
+            provider.CreateLock("only").Acquire(WaitTimeout).GetHolding();
     }
 
     [Theory]
@@ -229,14 +229,14 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     private static async Task<IDistributedSynchronizationHandle> AcquireAsync(
         CoordinatorDistributedSynchronizationProvider provider, Form form, string name, bool isAsync) => (form, isAsync) switch
         {
-            (Form.Lock, true) => await provider.CreateLock(name).AcquireAsync(Patience),
-            (Form.Lock, false) => provider.CreateLock(name).Acquire(Patience),
-            (Form.Write, true) => await provider.CreateReaderWriterLock(name).AcquireWriteLockAsync(Patience),
-            (Form.Write, false) => provider.CreateReaderWriterLock(name).AcquireWriteLock(Patience),
-            (Form.Upgradeable, true) => await provider.CreateUpgradeableReaderWriterLock(name).AcquireUpgradeableReadLockAsync(Patience),
-            (Form.Upgradeable, false) => provider.CreateUpgradeableReaderWriterLock(name).AcquireUpgradeableReadLock(Patience),
-            (_, true) => await provider.CreateSemaphore(name, 1).AcquireAsync(Patience),
-            (_, false) => provider.CreateSemaphore(name, 1).Acquire(Patience),
+            (Form.Lock, true) => await provider.CreateLock(name).AcquireAsync(WaitTimeout),
+            (Form.Lock, false) => provider.CreateLock(name).Acquire(WaitTimeout),
+            (Form.Write, true) => await provider.CreateReaderWriterLock(name).AcquireWriteLockAsync(WaitTimeout),
+            (Form.Write, false) => provider.CreateReaderWriterLock(name).AcquireWriteLock(WaitTimeout),
+            (Form.Upgradeable, true) => await provider.CreateUpgradeableReaderWriterLock(name).AcquireUpgradeableReadLockAsync(WaitTimeout),
+            (Form.Upgradeable, false) => provider.CreateUpgradeableReaderWriterLock(name).AcquireUpgradeableReadLock(WaitTimeout),
+            (_, true) => await provider.CreateSemaphore(name, 1).AcquireAsync(WaitTimeout),
+            (_, false) => provider.CreateSemaphore(name, 1).Acquire(WaitTimeout),
         };
 
     private static async Task<IDistributedSynchronizationHandle?> TryAcquireAsync(

@@ -20,7 +20,7 @@ internal sealed class FencedResource(string name)
     /// The number of accesses that were rejected because a holder with a higher fencing token had already used the
     /// resource.
     /// </summary>
-    public long Refused { get; private set; }
+    public long Rejected { get; private set; }
 
     public IReadOnlyList<string> Violations
     {
@@ -44,7 +44,7 @@ internal sealed class FencedResource(string name)
         {
             if (token < _highest)
             {
-                Refused++;
+                Rejected++;
                 return null;
             }
             if (token == _highest)
@@ -60,7 +60,7 @@ internal sealed class FencedResource(string name)
         {
             if (token < _highest)
             {
-                Refused++;
+                Rejected++;
                 return;
             }
             _counter = value;

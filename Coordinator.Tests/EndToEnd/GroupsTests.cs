@@ -11,7 +11,7 @@ public sealed class GroupsTests
 {
     // One namespace for each group.
     private static readonly string[] Spaces = ["users", "orders", "a"];
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task Locks_elections_settings_and_watches_of_three_groups_survive_a_server_kill()
@@ -21,7 +21,7 @@ public sealed class GroupsTests
         {
             Endpoints = [home.Address.ToString()],
             SessionTtl = TimeSpan.FromSeconds(60),
-            RequestTimeout = Patience,
+            RequestTimeout = WaitTimeout,
         });
         SiloProcess silo = SiloProcess.Start(home, "--Coordinator:Groups=3");
         try
@@ -98,7 +98,7 @@ public sealed class GroupsTests
     {
         await using CoordinatorSession session = await client.Sessions.CreateAsync(inNamespace: "orders");
         Assert.Equal(1, session.Group);
-        await using LockHandle held = await session.Locks.AcquireAsync("orders/explicit", Patience);
+        await using LockHandle held = await session.Locks.AcquireAsync("orders/explicit", WaitTimeout);
         Assert.Null(await client.Locks.TryAcquireAsync("orders/explicit"));
         Assert.Equal(session.Id, (await client.Sessions.DescribeAsync(session.Id, session.Group))?.Id);
         Assert.Null(await client.Sessions.DescribeAsync(session.Id, group: 0));
@@ -106,9 +106,9 @@ public sealed class GroupsTests
         await foreach (SessionDescription listed in client.Sessions.ListAsync())
             groups.Add(listed.Group);
         Assert.Equal([0, 1, 1, 2], groups);
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() =>
-            client.Locks.AcquireAllAsync(["orders/1", "users/1"], Patience));
-        Assert.Equal(ErrorCode.SpansGroups, refused.Code);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() =>
+            client.Locks.AcquireAllAsync(["orders/1", "users/1"], WaitTimeout));
+        Assert.Equal(ErrorCode.SpansGroups, rejected.Code);
     }
 
     private static async Task<List<string>> NamesAsync(CoordinatorClient client)
@@ -128,17 +128,17 @@ public sealed class GroupsTests
         public static async Task<GroupUse> BeginAsync(CoordinatorClient client, string space)
         {
             GroupUse use = new(
-                client, space, await client.Locks.AcquireAsync(space + "/lock", Patience),
+                client, space, await client.Locks.AcquireAsync(space + "/lock", WaitTimeout),
                 await client.Elections.CampaignAsync(space + "/leader", $"leader of {space}"),
                 await client.Configuration.PutAsync(space + "/setting", "1"));
-            await use.ToldAsync("1");
+            await use.WaitUntilReportedAsync("1");
             return use;
         }
 
         public async Task CheckAndEndAsync()
         {
             await client.Configuration.PutAsync(space + "/setting", "2");
-            await ToldAsync("2");
+            await WaitUntilReportedAsync("2");
             Assert.Equal("2", (await client.Configuration.GetAsync(space + "/setting"))?.GetString());
             Assert.Equal($"leader of {space}", (await client.Elections.GetLeaderAsync(space + "/leader"))?.Value);
             await leading.ProclaimAsync("still");
@@ -148,15 +148,15 @@ public sealed class GroupsTests
             Assert.Equal(held.SessionId, client.SessionIdOf(space + "/any"));
 
             await held.ReleaseAsync();
-            await using LockHandle next = await client.Locks.AcquireAsync(space + "/lock", Patience);
+            await using LockHandle next = await client.Locks.AcquireAsync(space + "/lock", WaitTimeout);
             Assert.True(next.FencingToken > held.FencingToken);
             await leading.DisposeAsync();
             await _watch.DisposeAsync();
         }
 
-        private async Task ToldAsync(string value)
+        private async Task WaitUntilReportedAsync(string value)
         {
-            Assert.True(await _watch.MoveNextAsync().AsTask().WaitAsync(Patience));
+            Assert.True(await _watch.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
             Assert.Equal(value, Assert.Single(_watch.Current.Changes).Entry?.GetString());
         }
     }

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.EndToEnd;
 [Trait("Category", "Processes")]
 public sealed class HoldingClientTests(RunningSilo running)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_multi_lock_grant_can_be_described_listed_asked_to_release_and_force_released()
@@ -19,10 +19,10 @@ public sealed class HoldingClientTests(RunningSilo running)
         await using CoordinatorClient first = ClientOf(home, "first");
         await using CoordinatorClient second = ClientOf(home, "second");
         LockHandle both = await first.Locks.AcquireAllAsync(
-            ["l/a", "l/b"], new AcquireOptions { Wait = Patience, Label = "two", TraceId = "trace" });
+            ["l/a", "l/b"], new AcquireOptions { Wait = WaitTimeout, Label = "two", TraceId = "trace" });
         Assert.Equal(["l/a", "l/b"], both.Names);
         Assert.Null(await second.Locks.TryAcquireAllAsync(["l/c", "l/b"]));
-        Task<LockHandle> waiting = second.Locks.AcquireAsync("l/a", Patience);
+        Task<LockHandle> waiting = second.Locks.AcquireAsync("l/a", WaitTimeout);
         HoldingDescription seen = await DescribeUntilAsync(first.Locks, "l/a", lockOf => lockOf.Waiters.Count == 1);
         HolderDescription holder = Assert.Single(seen.Holders);
         Assert.Equal((both.FencingToken, both.SessionId, "two", "trace", "first"),
@@ -45,7 +45,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         Assert.True(await second.Locks.ForceReleaseAsync("l/a", "stuck", both.FencingToken));
         await CancelledAsync(both.LostToken);
         Assert.False(await second.Locks.ForceReleaseAsync("nobody/has", "stuck"));
-        await using LockHandle next = await waiting.WaitAsync(Patience);
+        await using LockHandle next = await waiting.WaitAsync(WaitTimeout);
         Assert.True(next.FencingToken > both.FencingToken);
         await both.DisposeAsync();
         Assert.Null(await first.Locks.DescribeAsync("l/b"));
@@ -59,7 +59,7 @@ public sealed class HoldingClientTests(RunningSilo running)
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
         await using CoordinatorClient second = ClientOf(home, "second");
-        AcquireOptions kept = new() { Wait = Patience, KeepAfterRelease = true };
+        AcquireOptions kept = new() { Wait = WaitTimeout, KeepAfterRelease = true };
         LockHandle once = await first.Locks.AcquireAsync("a", kept);
         await once.DisposeAsync();
         await using (LockHandle again = await first.Locks.AcquireAsync("a", kept))
@@ -86,25 +86,25 @@ public sealed class HoldingClientTests(RunningSilo running)
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
         await using CoordinatorClient second = ClientOf(home, "second");
-        LockHandle outer = await first.Locks.AcquireAsync("a", Patience);
-        LockHandle inner = await first.Locks.AcquireAsync("a", new AcquireOptions { Wait = Patience, IsReentrant = true });
+        LockHandle outer = await first.Locks.AcquireAsync("a", WaitTimeout);
+        LockHandle inner = await first.Locks.AcquireAsync("a", new AcquireOptions { Wait = WaitTimeout, IsReentrant = true });
         Assert.Equal(outer.FencingToken, inner.FencingToken);
         await outer.DisposeAsync();
         Assert.Null(await second.Locks.TryAcquireAsync("a"));
 
         Task<LockHandle> waiting = second.Locks.AcquireAsync(
-            "a", new AcquireOptions { Wait = Patience, MaxHold = TimeSpan.FromSeconds(4) });
+            "a", new AcquireOptions { Wait = WaitTimeout, MaxHold = TimeSpan.FromSeconds(4) });
         await DescribeUntilAsync(first.Locks, "a", lockOf => lockOf.Waiters.Count == 1);
         // Wait longer than MaxHold, which counts from the grant and not from the request.
         await Task.Delay(TimeSpan.FromSeconds(4.2));
         // Read the wall clock before the lock is granted, to get a lower bound for ValidUntil.
         DateTimeOffset before = TimeProvider.System.GetUtcNow();
         await inner.DisposeAsync();
-        LockHandle limited = await waiting.WaitAsync(Patience);
+        LockHandle limited = await waiting.WaitAsync(WaitTimeout);
         Assert.False(limited.LostToken.IsCancellationRequested);
         Assert.InRange(limited.ValidUntil, before + TimeSpan.FromSeconds(0.2), TimeProvider.System.GetUtcNow() + TimeSpan.FromSeconds(4));
         await CancelledAsync(limited.LostToken);
-        await using LockHandle next = await first.Locks.AcquireAsync("a", Patience);
+        await using LockHandle next = await first.Locks.AcquireAsync("a", WaitTimeout);
         Assert.True(next.FencingToken > limited.FencingToken);
         await limited.ReleaseAsync();
     }
@@ -115,32 +115,32 @@ public sealed class HoldingClientTests(RunningSilo running)
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
         await using CoordinatorClient second = ClientOf(home, "second");
-        ReaderWriterLockHandle read = await first.ReaderWriterLocks.AcquireReadLockAsync("rw", Patience);
+        ReaderWriterLockHandle read = await first.ReaderWriterLocks.AcquireReadLockAsync("rw", WaitTimeout);
         ReaderWriterLockHandle also = (await first.ReaderWriterLocks.TryAcquireReadLockAsync("rw"))!;
-        ReaderWriterLockHandle other = await second.ReaderWriterLocks.AcquireReadLockAsync("rw", Patience);
+        ReaderWriterLockHandle other = await second.ReaderWriterLocks.AcquireReadLockAsync("rw", WaitTimeout);
         Assert.True(read.IsShared);
         Assert.Equal((read.FencingToken, read.FencingToken), (other.Floor, also.FencingToken));
         Assert.Null(await second.ReaderWriterLocks.TryAcquireWriteLockAsync("rw"));
         Assert.False(await read.TryUpgradeAsync());
 
         await also.DisposeAsync();
-        Task upgrading = read.UpgradeAsync(Patience);
+        Task upgrading = read.UpgradeAsync(WaitTimeout);
         await DescribeUntilAsync(first.ReaderWriterLocks, "rw", lockOf => lockOf.Waiters is [{ IsUpgrade: true }]);
-        CoordinatorException refused =
-            await Assert.ThrowsAsync<CoordinatorException>(() => other.UpgradeAsync(Patience));
-        Assert.Equal(ErrorCode.UpgradeInProgress, refused.Code);
+        CoordinatorException rejected =
+            await Assert.ThrowsAsync<CoordinatorException>(() => other.UpgradeAsync(WaitTimeout));
+        Assert.Equal(ErrorCode.UpgradeInProgress, rejected.Code);
         long shared = read.FencingToken;
         await other.DisposeAsync();
-        await upgrading.WaitAsync(Patience);
+        await upgrading.WaitAsync(WaitTimeout);
         Assert.True(!read.IsShared && read.FencingToken > shared);
         Assert.Equal(read.FencingToken, read.Floor);
         Assert.Null(await second.ReaderWriterLocks.TryAcquireReadLockAsync("rw"));
 
         await read.DowngradeAsync();
         Assert.True(read.IsShared);
-        await using (await second.ReaderWriterLocks.AcquireReadLockAsync("rw", Patience))
+        await using (await second.ReaderWriterLocks.AcquireReadLockAsync("rw", WaitTimeout))
             await read.DisposeAsync();
-        await using ReaderWriterLockHandle write = await second.ReaderWriterLocks.AcquireWriteLockAsync("rw", Patience);
+        await using ReaderWriterLockHandle write = await second.ReaderWriterLocks.AcquireWriteLockAsync("rw", WaitTimeout);
         Assert.False(write.IsShared);
     }
 
@@ -149,7 +149,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");
-        await using SemaphoreHandle one = await first.Semaphores.AcquireAsync("s", limit: 3, permits: 1, Patience);
+        await using SemaphoreHandle one = await first.Semaphores.AcquireAsync("s", limit: 3, permits: 1, WaitTimeout);
         await using SemaphoreHandle two = (await first.Semaphores.TryAcquireAsync("s", limit: 3, permits: 2))!;
         Assert.Equal((2, one.FencingToken), (two.Permits, two.Floor));
         Assert.Null(await first.Semaphores.TryAcquireAsync("s", limit: 3));
@@ -160,28 +160,28 @@ public sealed class HoldingClientTests(RunningSilo running)
         await using CoordinatorSession session = await first.Sessions.CreateAsync(TimeSpan.FromSeconds(20), "the other");
         Assert.Null(await first.Elections.GetLeaderAsync("e"));
         await using IAsyncEnumerator<Leader?> observed = first.Elections.ObserveAsync("e").GetAsyncEnumerator();
-        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(Patience));
+        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Null(observed.Current);
-        LeadershipHandle leads = await first.Elections.CampaignAsync("e", "first", Patience);
+        LeadershipHandle leads = await first.Elections.CampaignAsync("e", "first", WaitTimeout);
         Assert.Null(await session.Elections.TryCampaignAsync("e", "second"));
-        Task<LeadershipHandle> campaign = session.Elections.CampaignAsync("e", "second", Patience);
+        Task<LeadershipHandle> campaign = session.Elections.CampaignAsync("e", "second", WaitTimeout);
         await DescribeUntilAsync(first.Elections, "e", election => election.Waiters.Count == 1);
-        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(Patience));
+        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Equal((leads.FencingToken, "first"), (observed.Current!.FencingToken, observed.Current.Value));
         await leads.ProclaimAsync("again");
-        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(Patience));
+        Assert.True(await observed.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Equal("again", observed.Current.Value);
         Assert.Equal("again", (await first.Elections.GetLeaderAsync("e"))!.Value);
         Assert.Equal(ErrorCode.CandidateNotFound, (await Assert.ThrowsAsync<CoordinatorException>(
             () => leads.HandOverAsync(1))).Code);
         await leads.HandOverAsync(session.Id);
-        await using LeadershipHandle successor = await campaign.WaitAsync(Patience);
+        await using LeadershipHandle successor = await campaign.WaitAsync(WaitTimeout);
         Leader leader = (await first.Elections.GetLeaderAsync("e"))!;
         Assert.Equal((session.Id, successor.FencingToken, "second"), (leader.SessionId, leader.FencingToken, leader.Value));
         Assert.Equal(ErrorCode.LockNotHeld, (await Assert.ThrowsAsync<CoordinatorException>(
             () => leads.ProclaimAsync("too late"))).Code);
 
-        await using LockHandle mine = await session.Locks.AcquireAsync("mine", Patience);
+        await using LockHandle mine = await session.Locks.AcquireAsync("mine", WaitTimeout);
         SessionDescription described = (await first.Sessions.DescribeAsync(session.Id))!;
         Assert.Equal(("the other", TimeSpan.FromSeconds(20)), (described.Metadata, described.Ttl));
         Assert.Equal(["mine"], described.Held);
@@ -206,19 +206,19 @@ public sealed class HoldingClientTests(RunningSilo running)
         LockNotAcquiredException taken = await Assert.ThrowsAsync<LockNotAcquiredException>(
             () => second.Leases.AcquireAsync("renewed", "job-9", TimeSpan.FromSeconds(5)));
         Assert.Contains("job-7", taken.Message, StringComparison.Ordinal);
-        await using (LeaseHandle lasting = await first.Leases.AcquireAsync("lasting", "job-8", Patience, renews: false))
+        await using (LeaseHandle lasting = await first.Leases.AcquireAsync("lasting", "job-8", WaitTimeout, renews: false))
             await lasting.RenewAsync();
 
         await CancelledAsync(brief.LostToken);
         LeaseHandle? next = null;
         await UntilAsync(async () =>
-            (next = await second.Leases.TryAcquireAsync("brief", "job-9", Patience)) is not null);
+            (next = await second.Leases.TryAcquireAsync("brief", "job-9", WaitTimeout)) is not null);
         Assert.True(next!.FencingToken > brief.FencingToken);
         Assert.Equal(ErrorCode.LeaseNotFound,
             (await Assert.ThrowsAsync<CoordinatorException>(() => brief.RenewAsync())).Code);
         await UntilAsync(() => Task.FromResult(renewed.ValidUntil > unrenewed + TimeSpan.FromSeconds(1)));
         Assert.False(renewed.LostToken.IsCancellationRequested);
-        Assert.Equal(Patience, await first.Leases.RenewAsync("brief", next.FencingToken));
+        Assert.Equal(WaitTimeout, await first.Leases.RenewAsync("brief", next.FencingToken));
         Assert.True(await first.Leases.ReleaseAsync("brief", next.FencingToken));
         Assert.False(await first.Leases.ReleaseAsync("brief", next.FencingToken));
         await renewed.DisposeAsync();
@@ -235,23 +235,23 @@ public sealed class HoldingClientTests(RunningSilo running)
         SiloProcess silo = await StartAsync(home);
         await using CoordinatorClient holder = ClientOf(home, "holder");
         await using CoordinatorClient waiter = ClientOf(home, "waiter");
-        await using CoordinatorSession session = await holder.Sessions.CreateAsync(Patience * 4);
+        await using CoordinatorSession session = await holder.Sessions.CreateAsync(WaitTimeout * 4);
         HoldingHandle[] held =
         [
-            await holder.Locks.AcquireAsync("one", Patience),
-            await holder.Locks.AcquireAllAsync(["a", "b"], Patience),
-            await session.ReaderWriterLocks.AcquireReadLockAsync("rw", Patience),
-            await holder.Semaphores.AcquireAsync("s", limit: 2, permits: 2, Patience),
-            await holder.Elections.CampaignAsync("e", "holder", Patience),
+            await holder.Locks.AcquireAsync("one", WaitTimeout),
+            await holder.Locks.AcquireAllAsync(["a", "b"], WaitTimeout),
+            await session.ReaderWriterLocks.AcquireReadLockAsync("rw", WaitTimeout),
+            await holder.Semaphores.AcquireAsync("s", limit: 2, permits: 2, WaitTimeout),
+            await holder.Elections.CampaignAsync("e", "holder", WaitTimeout),
         ];
-        LeaseHandle lease = await holder.Leases.AcquireAsync("lease", "holder", Patience * 4);
+        LeaseHandle lease = await holder.Leases.AcquireAsync("lease", "holder", WaitTimeout * 4);
         Task<HoldingHandle>[] waits =
         [
-            Of(waiter.Locks.AcquireAsync("one", Patience * 4)),
-            Of(waiter.Locks.AcquireAllAsync(["b", "c"], Patience * 4)),
+            Of(waiter.Locks.AcquireAsync("one", WaitTimeout * 4)),
+            Of(waiter.Locks.AcquireAllAsync(["b", "c"], WaitTimeout * 4)),
             Of(waiter.ReaderWriterLocks.AcquireWriteLockAsync("rw", Timeout.InfiniteTimeSpan)),
-            Of(waiter.Semaphores.AcquireAsync("s", limit: 2, permits: 1, Patience * 4)),
-            Of(waiter.Elections.CampaignAsync("e", "waiter", Patience * 4)),
+            Of(waiter.Semaphores.AcquireAsync("s", limit: 2, permits: 1, WaitTimeout * 4)),
+            Of(waiter.Elections.CampaignAsync("e", "waiter", WaitTimeout * 4)),
         ];
         await UntilAsync(async () =>
             (await ToListAsync(holder.Sessions.ListAsync())).Sum(described => described.Waiting) == waits.Length);
@@ -273,7 +273,7 @@ public sealed class HoldingClientTests(RunningSilo running)
 
         foreach (HoldingHandle handle in held)
             await handle.DisposeAsync();
-        HoldingHandle[] granted = await Task.WhenAll(waits).WaitAsync(Patience);
+        HoldingHandle[] granted = await Task.WhenAll(waits).WaitAsync(WaitTimeout);
         foreach ((HoldingHandle before, HoldingHandle after) in held.Zip(granted))
         {
             Assert.True(after.FencingToken > before.FencingToken);
@@ -296,7 +296,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     private static CoordinatorClient ClientOf(SiloHome home, string name) => new CoordinatorClientBuilder()
         .AddEndpoint(home.Address.ToString())
         .WithClientName(name)
-        .WithSessionTtl(Patience * 4)
+        .WithSessionTtl(WaitTimeout * 4)
         .WithRequestTimeout(TimeSpan.FromSeconds(60))
         .Build();
 
@@ -323,13 +323,13 @@ public sealed class HoldingClientTests(RunningSilo running)
     {
         TaskCompletionSource cancelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
         await using (token.Register(cancelled.SetResult))
-            await cancelled.Task.WaitAsync(Patience, CancellationToken.None);
+            await cancelled.Task.WaitAsync(WaitTimeout, CancellationToken.None);
     }
 
     private static async Task UntilAsync(Func<Task<bool>> condition)
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (!await condition())
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 }

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// actual response must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;"
 /// runs in the background and has no response on the page.
 /// </summary>
-internal sealed partial record HttpPageExample(string Command, string Answer)
+internal sealed partial record HttpPageExample(string Command, string Response)
 {
     public string Method => MethodOption().Match(Command) is { Success: true } method ? method.Groups[1].Value : "GET";
 
@@ -23,8 +23,8 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [
         .. ShellBlock().Matches(page).SelectMany(block => NextExample().Split(block.Groups[1].Value))
             .Where(example => example.StartsWith("curl ", StringComparison.Ordinal))
-            .Select(example => example.TrimEnd().Split('\n', 2) is [var command, var answer]
-                ? new HttpPageExample(command, answer)
+            .Select(example => example.TrimEnd().Split('\n', 2) is [var command, var response]
+                ? new HttpPageExample(command, response)
                 : example.TrimEnd().EndsWith(" &", StringComparison.Ordinal)
                 ? new HttpPageExample(example.TrimEnd(), "")
                 : throw new FormatException($"docs/http.md shows no response for this example: {example}")),
@@ -42,13 +42,13 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     /// Returns whether the actual response matches the response on the page. Also records in <paramref name="numbers"/>
     /// which actual id corresponds to each id on the page.
     /// </summary>
-    public bool Fits(string answer, Dictionary<string, string> numbers)
+    public bool Fits(string response, Dictionary<string, string> numbers)
     {
-        string pattern = Regex.Escape(Answer).Replace("…", "[\\s\\S]*", StringComparison.Ordinal);
-        Match match = Regex.Match(answer, $"^{Number().Replace(pattern, "([0-9.]+)")}$");
+        string pattern = Regex.Escape(Response).Replace("…", "[\\s\\S]*", StringComparison.Ordinal);
+        Match match = Regex.Match(response, $"^{Number().Replace(pattern, "([0-9.]+)")}$");
         if (!match.Success)
             return false;
-        string[] ofThePage = [.. Number().Matches(Regex.Escape(Answer)).Select(number => number.Value)];
+        string[] ofThePage = [.. Number().Matches(Regex.Escape(Response)).Select(number => number.Value)];
         for (int i = 0; i < ofThePage.Length; i++)
         {
             if (Id().IsMatch(ofThePage[i]))

@@ -29,14 +29,14 @@ public sealed class HttpPageTests
         foreach (HttpPageExample example in examples)
         {
             string command = example.CommandWith(home.Address, numbers);
-            string answer = await RunAsync(example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream);
+            string response = await RunAsync(example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream);
             // A background command may take effect a moment later, and a stream may start only after curl has timed
             // out.
             int attempts = example.IsStream ? 5 : afterBackground ? 100 : 0;
-            for (int attempt = 0; attempt < attempts && !example.Fits(answer, numbers); attempt++)
-                answer = await RunAsync(command, example.IsStream);
+            for (int attempt = 0; attempt < attempts && !example.Fits(response, numbers); attempt++)
+                response = await RunAsync(command, example.IsStream);
             afterBackground = example.IsInBackground;
-            Assert.True(example.Fits(answer, numbers), $"{example.Command}\nanswered:\n{answer}\nthe page says:\n{example.Answer}");
+            Assert.True(example.Fits(response, numbers), $"{example.Command}\nanswered:\n{response}\nthe page says:\n{example.Response}");
         }
     }
 
@@ -73,8 +73,8 @@ public sealed class HttpPageTests
     [InlineData("""{"a":"x"}""", """{"a":"y"}""", false)]
     [InlineData("""{"a":[{"b":1,…}],"c":[]}""", """{"a":[{"b":9,"d":4}],"c":[]}""", true)]
     [InlineData("""{"a":[{"b":1,…}],"c":[]}""", """{"a":[],"c":[]}""", false)]
-    public void A_response_that_differs_from_the_page_is_detected(string page, string answer, bool fits) =>
-        Assert.Equal(fits, new HttpPageExample("curl $S/v1/x", page).Fits(answer, []));
+    public void A_response_that_differs_from_the_page_is_detected(string page, string response, bool fits) =>
+        Assert.Equal(fits, new HttpPageExample("curl $S/v1/x", page).Fits(response, []));
 
     private static async Task<string> RunAsync(string command, bool isStream = false)
     {
@@ -84,10 +84,10 @@ public sealed class HttpPageTests
             RedirectStandardError = true,
         })!;
         Task<string> errors = bash.StandardError.ReadToEndAsync();
-        string answer = await bash.StandardOutput.ReadToEndAsync();
+        string response = await bash.StandardOutput.ReadToEndAsync();
         await bash.WaitForExitAsync();
         const int timedOut = 28;
         Assert.True(bash.ExitCode == (isStream ? timedOut : 0), $"{command}\n{await errors}");
-        return answer.ReplaceLineEndings("\n").TrimEnd();
+        return response.ReplaceLineEndings("\n").TrimEnd();
     }
 }

@@ -16,7 +16,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed partial class JoiningSilosTests : IAsyncLifetime
 {
     private const int Workers = 4;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly List<SiloHome> _homes = [];
     private readonly List<SiloProcess> _silos = [];
@@ -42,8 +42,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [.. new[] { home, third }.Select(one => one.Address.ToString())],
-            SessionTtl = Patience,
-            RequestTimeout = Patience,
+            SessionTtl = WaitTimeout,
+            RequestTimeout = WaitTimeout,
         });
         using CancellationTokenSource ending = new();
         Task<int>[] load = [.. Enumerable.Range(0, Workers).Select(worker => LoadAsync(client, worker, ending.Token))];
@@ -69,7 +69,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
             async () => (await SilosOfPeersAsync(third)) is [var one, var two, var last] && one == two && two == last && one is not null,
             "the last server has all peers");
         await ending.CancelAsync();
-        Assert.All(await Task.WhenAll(load).WaitAsync(Patience), writes => Assert.True(writes > 0));
+        Assert.All(await Task.WhenAll(load).WaitAsync(WaitTimeout), writes => Assert.True(writes > 0));
         await c.StopAsync();
         Assert.Null(home.FindPostmaster());
     });
@@ -173,7 +173,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         int writes = 0;
         while (!ending.IsCancellationRequested)
         {
-            await using (LockHandle held = await client.Locks.AcquireAsync($"load/{worker % 2}", Patience, CancellationToken.None))
+            await using (LockHandle held = await client.Locks.AcquireAsync($"load/{worker % 2}", WaitTimeout, CancellationToken.None))
                 await client.Configuration.PutAsync($"load/{worker}", $"{++writes}", cancellationToken: CancellationToken.None);
             Assert.Equal($"{writes}", (await client.Configuration.GetAsync($"load/{worker}", cancellationToken: CancellationToken.None))!.GetString());
         }

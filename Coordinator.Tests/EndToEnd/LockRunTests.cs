@@ -87,8 +87,8 @@ public sealed class LockRunTests(ITestOutputHelper output)
                 1 => Timeout.InfiniteTimeSpan,
                 _ => TimeSpan.FromMilliseconds(random.Next(1, 5_000)),
             };
-            TimeSpan patience = random.Next(16) == 0 ? TimeSpan.FromMilliseconds(random.Next(50)) : HangAfter;
-            RecordedHolding? held = await locks.AcquireAsync(client, worker, resource.Name, wait, patience);
+            TimeSpan timeout = random.Next(16) == 0 ? TimeSpan.FromMilliseconds(random.Next(50)) : HangAfter;
+            RecordedHolding? held = await locks.AcquireAsync(client, worker, resource.Name, wait, timeout);
             if (held is null)
             {
                 Interlocked.Increment(ref _notAcquired);
@@ -118,7 +118,9 @@ public sealed class LockRunTests(ITestOutputHelper output)
     {
         CheckResult locks = HistoryAssert.IsLinearizable(new LockModel(), _recorder);
         output.WriteLine(
-            $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): {_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, {_resources.Sum(resource => resource.Refused)} rejected by the fence, {_notAcquired} not acquired. {locks}.");
+            $"{Clients * WorkersPerClient} workers, {Names} names, {length.TotalSeconds:F0} s, {kills} kills (seed {seed}): "
+            + $"{_grants.Sum()} grants, {_resources.Sum(resource => resource.Updates)} updates, 0 lost, "
+            + $"{_resources.Sum(resource => resource.Rejected)} rejected by the fence, {_notAcquired} not acquired. {locks}.");
         Assert.Empty(_resources.SelectMany(resource => resource.Violations));
         Assert.Equal(Names, locks.Partitions.Count);
         Assert.DoesNotContain(0, _grants);

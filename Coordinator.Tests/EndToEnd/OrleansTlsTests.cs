@@ -38,9 +38,9 @@ public sealed class OrleansTlsTests : IDisposable
 
         Assert.All(ports, port =>
         {
-            Assert.True(IsRefused(port, certificate: null, trust, patienceMs: 60_000), $"{port} without a certificate");
-            Assert.True(IsRefused(port, Path.Combine(other, "silo.pem"), trust, patienceMs: 60_000), $"{port} with a certificate from another authority");
-            Assert.False(IsRefused(port, Path.Combine(own, "silo.pem"), trust, patienceMs: 2000), $"{port} with a certificate from its own authority");
+            Assert.True(IsRejected(port, certificate: null, trust, timeoutMs: 60_000), $"{port} without a certificate");
+            Assert.True(IsRejected(port, Path.Combine(other, "silo.pem"), trust, timeoutMs: 60_000), $"{port} with a certificate from another authority");
+            Assert.False(IsRejected(port, Path.Combine(own, "silo.pem"), trust, timeoutMs: 2000), $"{port} with a certificate from its own authority");
         });
     }
 
@@ -76,11 +76,11 @@ public sealed class OrleansTlsTests : IDisposable
     /// <summary>
     /// Returns whether the silo closes the connection within the timeout, instead of waiting for the caller's data.
     /// </summary>
-    private static bool IsRefused(int port, string? certificate, RemoteCertificateValidationCallback trust, int patienceMs)
+    private static bool IsRejected(int port, string? certificate, RemoteCertificateValidationCallback trust, int timeoutMs)
     {
         using TcpClient tcp = new();
         tcp.Connect(IPAddress.Loopback, port);
-        tcp.ReceiveTimeout = patienceMs;
+        tcp.ReceiveTimeout = timeoutMs;
         using SslStream secured = new(tcp.GetStream(), leaveInnerStreamOpen: false, trust);
         try
         {

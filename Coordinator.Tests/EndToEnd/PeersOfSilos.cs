@@ -31,7 +31,7 @@ internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient cli
                 {
                     added = await client.Cluster.AddPeerAsync(silo: silo, replaces: replaces, nonce: nonce);
                 }
-                catch (CoordinatorException refused) when (refused.Code is ErrorCode.PeerChangeInProgress or ErrorCode.SiloUnreachable)
+                catch (CoordinatorException rejected) when (rejected.Code is ErrorCode.PeerChangeInProgress or ErrorCode.SiloUnreachable)
                 {
                     return false;
                 }

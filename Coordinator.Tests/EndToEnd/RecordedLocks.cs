@@ -14,16 +14,16 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
     /// <summary>Acquires a lock and records the operation.</summary>
     /// <returns>
     /// The grant, or <see langword="null"/> if the lock was not acquired, the request timed out or the caller canceled
-    /// after <paramref name="patience"/>.
+    /// after <paramref name="timeout"/>.
     /// </returns>
     public async Task<RecordedHolding?> AcquireAsync(
-        CoordinatorClient client, int caller, string name, TimeSpan wait, TimeSpan patience)
+        CoordinatorClient client, int caller, string name, TimeSpan wait, TimeSpan timeout)
     {
         long holder = Interlocked.Increment(ref _holders);
         int acquire = recorder.Invoke(caller, new LockInput.Acquire(name, holder));
         using var leaving = new CancellationTokenSource();
         Task<LockHandle?> acquiring = client.Locks.TryAcquireAsync(name, wait, leaving.Token);
-        if (await Task.WhenAny(acquiring, Task.Delay(patience)) != acquiring)
+        if (await Task.WhenAny(acquiring, Task.Delay(timeout)) != acquiring)
         {
             GivesBackLater();
             await leaving.CancelAsync();

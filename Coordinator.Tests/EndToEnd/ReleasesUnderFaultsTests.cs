@@ -41,13 +41,15 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
                 bool isPublished = await TryReleaseAsync(client, items);
                 await killing;
 
-                ConfigEntry count = (await client.Configuration.GetAsync("faults/Shop/Items"))!, name = (await client.Configuration.GetAsync("faults/Shop/Name"))!;
+                ConfigEntry count = (await client.Configuration.GetAsync("faults/Shop/Items"))!,
+                    name = (await client.Configuration.GetAsync("faults/Shop/Name"))!;
                 output.WriteLine($"{round}: {items} is {(isPublished ? "live" : "dropped")}");
                 Assert.Equal(isPublished ? (items, items, before + 1) : (live, live, before), (count.GetString(), name.GetString(), count.Version));
                 Assert.False(isPublished && items == Ill);
                 live = count.GetString();
                 await RunningCluster.UntilAsync(
-                    () => Task.FromResult(Array.TrueForAll(applications, application => $"{application.Shop.Items}" == live && application.Shop.Name == live)), "all instances have the same settings");
+                    () => Task.FromResult(Array.TrueForAll(applications, application => $"{application.Shop.Items}" == live && application.Shop.Name == live)),
+                    "all instances have the same settings");
             }
             Assert.NotEqual("5", live);
             Assert.All(applications.Skip(Canaries), application => Assert.DoesNotContain(int.Parse(Ill, null), application.Seen));

@@ -23,7 +23,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
 {
     private const string FormerSecret = "the secret that all know by now\n", NextSecret = "a secret that nobody has told\n";
     private const string FormerOperator = "former-operator-of-this-test\n", NextOperator = "next-operator-of-this-test\n";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task No_request_fails_while_the_certificate_token_and_secret_are_rotated_through_symbolic_links()
@@ -73,7 +73,7 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
                 Endpoints = cluster.Urls("https"),
                 CertificateAuthority = silos.PathOf("ca.crt"),
                 TokenProvider = async cancelled => shown[client] = await File.ReadAllTextAsync(clients.PathOf("token"), cancelled),
-                RequestTimeout = Patience,
+                RequestTimeout = WaitTimeout,
             });
         }
         await using ChaosLoad load = new(Connect, seed: 1, "renewed");
@@ -88,10 +88,10 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
         await RenewTokenAsync();
         await cluster.AdministerAsync(HttpMethod.Delete, $"/v1/access/tokens/{token}");
         string next = File.ReadAllText(clients.PathOf("token"));
-        using (CancellationTokenSource patience = new(Patience))
+        using (CancellationTokenSource timeout = new(WaitTimeout))
         {
             while (shown.Values.Any(last => last != next))
-                await Task.Delay(100, patience.Token);
+                await Task.Delay(100, timeout.Token);
         }
         await load.ServesEveryoneAsync();
         output.WriteLine($"renewed: the token, {load.Failed} requests failed");
@@ -113,11 +113,11 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
 
     private static async Task ShownAsync(Uri silo, string authority, X509Certificate2 expected)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         string? shown = null;
         while (shown != expected.Thumbprint)
         {
-            await Task.Delay(100, patience.Token);
+            await Task.Delay(100, timeout.Token);
             using TcpClient connection = new(silo.Host, silo.Port);
             using SslStream stream = new(connection.GetStream(), leaveInnerStreamOpen: false, SiloTrust.OfAuthority(authority));
             await stream.AuthenticateAsClientAsync(silo.Host);

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class RestoredClusterTests : IDisposable
 {
     private const int Groups = 2;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly string[] Spaces = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
 
     private readonly SiloHome _files = new();
@@ -57,7 +57,7 @@ public sealed class RestoredClusterTests : IDisposable
             await cluster.Start(1).ReadyAsync();
 
             // This check uses the time in which the restored cluster grants no locks yet.
-            await RefusedAsync(cluster, silo: 2);
+            await RejectedAsync(cluster, silo: 2);
             foreach (int silo in RunningCluster.All)
                 await CheckAsync(cluster.Urls[silo], known);
         }
@@ -71,7 +71,7 @@ public sealed class RestoredClusterTests : IDisposable
         [$"--Coordinator:Groups={Groups}", "--restore", folder, "--hold-back", "20s"];
 
     /// <summary>Asserts that a server of the restored cluster rejects a second restore.</summary>
-    private static async Task RefusedAsync(RunningCluster cluster, int silo)
+    private static async Task RejectedAsync(RunningCluster cluster, int silo)
     {
         await cluster.Silo(silo).StopAsync();
         SiloProcess again = cluster.Start(silo);
@@ -93,7 +93,7 @@ public sealed class RestoredClusterTests : IDisposable
             foreach (string space in Spaces)
             {
                 ConfigRevision put = await client.Configuration.PutAsync(space + "/colour", $"blue {space}");
-                LockHandle held = await client.Locks.AcquireAsync(space + "/lock", Patience);
+                LockHandle held = await client.Locks.AcquireAsync(space + "/lock", WaitTimeout);
                 known.Add(new Known(space, put.Revision, held.FencingToken));
             }
             await SaveAsync(cluster, Late);
@@ -115,7 +115,7 @@ public sealed class RestoredClusterTests : IDisposable
         {
             Assert.Equal($"blue {one.Space}", (await client.Configuration.GetAsync(one.Space + "/colour"))?.GetString());
             Assert.True((await client.Configuration.PutAsync(one.Space + "/after", "x")).Revision > one.Revision);
-            await using LockHandle held = await client.Locks.AcquireAsync(one.Space + "/lock", Patience);
+            await using LockHandle held = await client.Locks.AcquireAsync(one.Space + "/lock", WaitTimeout);
             Assert.True(held.FencingToken > one.Token);
         }
     }
@@ -125,7 +125,7 @@ public sealed class RestoredClusterTests : IDisposable
     {
         Endpoints = urls,
         SessionTtl = TimeSpan.FromSeconds(8),
-        RequestTimeout = Patience,
+        RequestTimeout = WaitTimeout,
     });
 
     /// <summary>The revision and fencing token that a group issued before its snapshot was saved.</summary>

@@ -15,7 +15,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class RunningCluster : IAsyncLifetime
 {
     private const int Count = 3;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
 
     private readonly List<SiloHome> _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
@@ -168,8 +168,8 @@ public sealed class RunningCluster : IAsyncLifetime
     internal CoordinatorClient Client(params int[] silos) => new(new CoordinatorClientOptions
     {
         Endpoints = [.. (silos.Length == 0 ? All : silos).Select(silo => Urls[silo])],
-        SessionTtl = Patience,
-        RequestTimeout = Patience,
+        SessionTtl = WaitTimeout,
+        RequestTimeout = WaitTimeout,
     });
 
     /// <summary>Waits until every server has a running peer that has applied everything committed so far.</summary>
@@ -211,7 +211,7 @@ public sealed class RunningCluster : IAsyncLifetime
         long startedAt = Stopwatch.GetTimestamp();
         while (!await holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"Timed out waiting for this condition: {what}.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting for this condition: {what}.");
             await Task.Delay(20);
         }
     }

@@ -16,7 +16,7 @@ namespace Coordinator.Tests.EndToEnd;
 internal sealed class SecuredSilos(string authority, Func<string, string> operatorToken) : IAsyncDisposable
 {
     public const int Count = 3;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SiloHome[] _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
     private readonly int[] _linkPorts = [.. Enumerable.Range(0, Count).Select(_ => FreePort.Find())];
@@ -67,9 +67,9 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
     public async Task<JsonElement> AdministerAsync(HttpMethod method, string path, object? body = null)
     {
         using HttpRequestMessage request = new(method, new Uri(Urls("https")[0] + path)) { Content = body is null ? null : JsonContent.Create(body) };
-        using HttpResponseMessage answer = await SendAsOperatorAsync(0, request);
-        string text = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.IsSuccessStatusCode, $"{method} {path}: {text}");
+        using HttpResponseMessage response = await SendAsOperatorAsync(0, request);
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.True(response.IsSuccessStatusCode, $"{method} {path}: {text}");
         return text.Length == 0 ? default : JsonElement.Parse(text);
     }
 
@@ -106,15 +106,15 @@ internal sealed class SecuredSilos(string authority, Func<string, string> operat
     /// </summary>
     private async Task CaughtUpAsync(int silo)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (true)
         {
             using HttpRequestMessage request = new(HttpMethod.Get, new Uri(Urls("https")[silo] + "/v1/status"));
-            using HttpResponseMessage answer = await SendAsOperatorAsync(silo, request);
-            JsonElement status = JsonElement.Parse(await answer.EnsureSuccessStatusCode().Content.ReadAsStringAsync());
+            using HttpResponseMessage response = await SendAsOperatorAsync(silo, request);
+            JsonElement status = JsonElement.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync());
             if (status.GetProperty("groups")[0].GetProperty("votersCaughtUp").GetInt32() == Count)
                 return;
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
         }
     }
 

@@ -74,7 +74,7 @@ public sealed class ServiceTests
         Assert.Contains("coordinator.peer.leader", received["/v1/metrics"], StringComparison.Ordinal);
         Assert.Contains("GET /v1/config/{name}", received["/v1/traces"], StringComparison.Ordinal);
         Assert.DoesNotContain("/health/", received["/v1/traces"], StringComparison.Ordinal);
-        Assert.Contains("Data folder", received["/v1/logs"], StringComparison.Ordinal);
+        Assert.Contains("Using data folder", received["/v1/logs"], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -116,9 +116,9 @@ public sealed class ServiceTests
 
     private static async Task<string> HearAsync(Socket manager)
     {
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         byte[] message = new byte[100];
-        return Encoding.UTF8.GetString(message, 0, await manager.ReceiveAsync(message, patience.Token));
+        return Encoding.UTF8.GetString(message, 0, await manager.ReceiveAsync(message, timeout.Token));
     }
 
     private static HttpListener Listen(out string address)

@@ -14,8 +14,8 @@ internal sealed class SiloProcess : IAsyncDisposable
 {
     // If a graceful shutdown takes more than ten seconds, the server forces its exit with a different exit code. The
     // other 20 seconds are a margin for a busy machine.
-    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxStopTime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
 
     private readonly HttpClient _http;
@@ -120,7 +120,7 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// </summary>
     public async Task ReadyAsync()
     {
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (!_process.HasExited && !timeout.IsCancellationRequested)
         {
             if (await GetStatusAsync("/health/ready") == HttpStatusCode.OK)
@@ -141,8 +141,8 @@ internal sealed class SiloProcess : IAsyncDisposable
     {
         try
         {
-            using HttpResponseMessage answer = await _http.GetAsync(new Uri(_address, path));
-            return answer.StatusCode;
+            using HttpResponseMessage response = await _http.GetAsync(new Uri(_address, path));
+            return response.StatusCode;
         }
         catch (HttpRequestException)
         {
@@ -171,7 +171,7 @@ internal sealed class SiloProcess : IAsyncDisposable
 
         try
         {
-            await seen.Task.WaitAsync(Patience);
+            await seen.Task.WaitAsync(WaitTimeout);
         }
         catch (TimeoutException)
         {
@@ -187,7 +187,7 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public async Task<int> ExitAsync()
     {
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         await _process.WaitForExitAsync(timeout.Token);
         return _process.ExitCode;
     }
@@ -197,14 +197,14 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// </summary>
     public async Task StopAsync(UnixSignal signal = UnixSignal.Terminate)
     {
-        using Standstill standstill = new();
+        using Standstill stall = new();
         long from = Stopwatch.GetTimestamp();
         SignalGroup(signal);
         int code = await ExitAsync();
         // If the machine stalled, the server's shutdown timeout may have expired.
-        bool isExcused = code == (int)SiloExit.Forced && standstill.Longest > TimeSpan.FromSeconds(1);
+        bool isExcused = code == (int)SiloExit.Forced && stall.Longest > TimeSpan.FromSeconds(1);
         Assert.True(code == 0 || isExcused, $"The server exited with code {code}. Output:\n{Output}");
-        Assert.True(Stopwatch.GetElapsedTime(from) < StopTimeMax, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
+        Assert.True(Stopwatch.GetElapsedTime(from) < MaxStopTime, $"Stopping took {Stopwatch.GetElapsedTime(from)}.");
         using Postmaster? left = Home.FindPostmaster();
         Assert.True(SharesPostgres || left is null);
     }

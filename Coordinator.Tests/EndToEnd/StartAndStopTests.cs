@@ -165,9 +165,9 @@ public sealed class StartAndStopTests
             await File.WriteAllTextAsync(kill, "");
             await FileAppearsAsync(home.Folder, Path.GetFileName(killed));
             using PrivatePostgres second = PrivateServer.Of(home);
-            Exception? refusal = await Record.ExceptionAsync(() => second.StartAsync(CancellationToken.None));
+            Exception? rejection = await Record.ExceptionAsync(() => second.StartAsync(CancellationToken.None));
             await second.StopAsync();
-            Assert.Equal(ExitCode.DataFolderInUse, (refusal as StartupException)?.ExitCode);
+            Assert.Equal(ExitCode.DataFolderInUse, (rejection as StartupException)?.ExitCode);
         }
 
         using PrivatePostgres next = PrivateServer.Of(home);

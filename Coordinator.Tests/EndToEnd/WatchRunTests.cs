@@ -23,7 +23,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     private static readonly TimeSpan MoveInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan HangAfter = TimeSpan.FromSeconds(120);
 
-    private readonly long[] _told = new long[Clients * WatchersPerClient];
+    private readonly long[] _reported = new long[Clients * WatchersPerClient];
     private long _begun;
     private long _acknowledged;
     private long _firstRevision;
@@ -56,7 +56,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
             TimeSpan took = Stopwatch.GetElapsedTime(startedAt);
             await moving.CancelAsync();
             int moves = await mover;
-            await UntilAsync(() => Array.TrueForAll(_told, told => told >= _lastRevision), watchers);
+            await UntilAsync(() => Array.TrueForAll(_reported, reported => reported >= _lastRevision), watchers);
             await watching.CancelAsync();
 
             List<string> history = await ReplayAsync(clients[^1]);
@@ -64,7 +64,8 @@ public sealed class WatchRunTests(ITestOutputHelper output)
                 Assert.Equal(history, await watcher);
             Assert.True(history.Count >= _acknowledged, $"{_acknowledged} changes were acknowledged, but the history has {history.Count}.");
             output.WriteLine(
-                $"{watchers.Length} watchers, {_acknowledged} changes in {history.Count} revisions, {moves} leader changes, 1 kill, {took.TotalSeconds:F0} s (seed {seed}): every watcher received every revision once, in order.");
+                $"{watchers.Length} watchers, {_acknowledged} changes in {history.Count} revisions, {moves} leader changes, "
+                + $"1 kill, {took.TotalSeconds:F0} s (seed {seed}): every watcher received every revision once, in order.");
             await silo.StopAsync();
         }
         finally
@@ -83,27 +84,27 @@ public sealed class WatchRunTests(ITestOutputHelper output)
 
     private async Task<List<string>> WatchAsync(CoordinatorClient client, int watcher, CancellationToken stopping)
     {
-        List<string> told = [];
+        List<string> reported = [];
         try
         {
             await foreach (ConfigUpdate update in client.Configuration.WatchPrefixAsync(
                 Prefix, new WatchOptions { ReportProgress = true, WithPrevious = true }, stopping))
             {
-                if (Interlocked.Read(ref _told[watcher]) == 0)
+                if (Interlocked.Read(ref _reported[watcher]) == 0)
                 {
                     Interlocked.Exchange(ref _firstRevision, update.Revision + 1);
                     Interlocked.Increment(ref _begun);
                 }
                 if (update.Changes.Count > 0)
-                    told.Add(Describe(update));
-                Interlocked.Exchange(ref _told[watcher], update.Revision);
+                    reported.Add(Describe(update));
+                Interlocked.Exchange(ref _reported[watcher], update.Revision);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             // The watcher has received all revisions.
         }
-        return told;
+        return reported;
     }
 
     /// <summary>
@@ -136,7 +137,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
                 long revision = await ChangeAsync(client, random, $"{changer}.{left}");
                 if (revision == 0)
                     continue;
-                lock (_told)
+                lock (_reported)
                 {
                     _acknowledged++;
                     _lastRevision = Math.Max(_lastRevision, revision);

@@ -27,7 +27,7 @@ public sealed class WatchStreamTests : IDisposable
     public async Task An_event_stream_delivers_every_change_exactly_once_even_if_the_server_is_killed()
     {
         string last;
-        List<string> told = [];
+        List<string> reported = [];
         SiloProcess first = SiloProcess.Start(_home);
         await using (first)
         {
@@ -42,13 +42,13 @@ public sealed class WatchStreamTests : IDisposable
             await PutAsync("app/a", "2");
             await TransactAsync("""{"then":[{"put":"app/b","value":"3"},{"delete":"app/a"},{"put":"other","value":"4"}]}""");
             for (int i = 0; i < 3; i++)
-                told.Add(TextOf(await reader.NextChangeAsync()));
-            Assert.Equal(["app/a=1 was none", "app/a=2 was 1", "app/a deleted was 2, app/b=3 was none"], told);
+                reported.Add(TextOf(await reader.NextChangeAsync()));
+            Assert.Equal(["app/a=1 was none", "app/a=2 was 1", "app/a deleted was 2, app/b=3 was none"], reported);
 
             await PutAsync("app/c", "5");
             StreamEvent change = (await reader.NextChangeAsync())!;
             last = change.Id!;
-            told.Add(TextOf(change));
+            reported.Add(TextOf(change));
             await PutAsync("app/d", "6");
             await first.KillAsync();
         }
@@ -144,10 +144,10 @@ public sealed class WatchStreamTests : IDisposable
             again, () => TransactAsync("""{"then":[{"put":"app/e","value":"5"},{"put":"app/d","value":"4"}]}""")));
         await again.SendAsync(new ClientFrame { CorrelationId = 1, Abandon = new Abandon() });
         await again.SendAsync(Watch(2, long.MaxValue));
-        ServerFrame refused = (await again.ReceiveAsync())!;
-        while (refused.CorrelationId == 1)
-            refused = (await again.ReceiveAsync())!;
-        Assert.Equal(ErrorCode.RevisionInFuture, refused.WatchPage.Error);
+        ServerFrame rejected = (await again.ReceiveAsync())!;
+        while (rejected.CorrelationId == 1)
+            rejected = (await again.ReceiveAsync())!;
+        Assert.Equal(ErrorCode.RevisionInFuture, rejected.WatchPage.Error);
     }
 
     private static ClientFrame Watch(long correlationId, long from) => new()
@@ -179,8 +179,8 @@ public sealed class WatchStreamTests : IDisposable
     private async Task<WireTestClient> ConnectAsync()
     {
         ClientWebSocket socket = new();
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
-        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_home.Port}/v1/connect"), patience.Token);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_home.Port}/v1/connect"), timeout.Token);
         WireTestClient client = new(socket);
         await client.GreetAsync();
         return client;
@@ -188,20 +188,20 @@ public sealed class WatchStreamTests : IDisposable
 
     private async Task<long> PutAsync(string key, string value)
     {
-        using HttpResponseMessage answer = await _http.PutAsync(
+        using HttpResponseMessage response = await _http.PutAsync(
             new Uri($"/v1/config/{key}", UriKind.Relative), new StringContent(value, Encoding.UTF8, "text/plain"));
-        answer.EnsureSuccessStatusCode();
-        return JsonElement.Parse(await answer.Content.ReadAsStringAsync()).GetProperty("revision").GetInt64();
+        response.EnsureSuccessStatusCode();
+        return JsonElement.Parse(await response.Content.ReadAsStringAsync()).GetProperty("revision").GetInt64();
     }
 
     private async Task TransactAsync(string json) => await PostAsync("/v1/txn", json);
 
     private async Task<JsonElement> PostAsync(string path, string json)
     {
-        using HttpResponseMessage answer = await _http.PostAsync(
+        using HttpResponseMessage response = await _http.PostAsync(
             new Uri(path, UriKind.Relative), new StringContent(json, Encoding.UTF8, "application/json"));
-        string text = await answer.Content.ReadAsStringAsync();
-        Assert.True(answer.IsSuccessStatusCode, $"{path}: {text}");
+        string text = await response.Content.ReadAsStringAsync();
+        Assert.True(response.IsSuccessStatusCode, $"{path}: {text}");
         return JsonElement.Parse(text);
     }
 }

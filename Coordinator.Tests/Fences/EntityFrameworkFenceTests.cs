@@ -91,7 +91,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     public async Task A_save_rejected_by_another_interceptor_leaves_no_fence_state_in_the_context(bool isAsync)
     {
         HeldLock held = new(34, "orders/42");
-        await using Shop shop = new(Options(more: new RefusesToSave()));
+        await using Shop shop = new(Options(more: new RejectsToSave()));
         (await shop.Orders.SingleAsync()).State = "34";
         using (held.FenceSaveChanges())
         {
@@ -477,7 +477,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         await using NpgsqlTransaction writing = await first.BeginTransactionAsync();
         await first.AssertFenceAsync(Next, writing);
         await using Shop shop = new(new DbContextOptionsBuilder<Shop>()
-            .UseNpgsql($"{ConnectionString};Command Timeout=1", npgsql => npgsql.CommandTimeout((int)Patience.TotalSeconds)).UseFences().Options);
+            .UseNpgsql($"{ConnectionString};Command Timeout=1", npgsql => npgsql.CommandTimeout((int)WaitTimeout.TotalSeconds)).UseFences().Options);
         (await shop.Orders.SingleAsync()).State = "34";
         using FenceScope scope = Next.FenceSaveChanges();
 
@@ -533,7 +533,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
         .AddInterceptors(more)
         .Options;
 
-    private sealed class RefusesToSave : SaveChangesInterceptor
+    private sealed class RejectsToSave : SaveChangesInterceptor
     {
         public override InterceptionResult<int> SavingChanges(DbContextEventData eventData, InterceptionResult<int> result) =>
             throw new NotSupportedException();

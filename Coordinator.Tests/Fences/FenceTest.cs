@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Fences;
 /// </summary>
 public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private string _database = "";
 
@@ -87,8 +87,8 @@ public abstract class FenceTest(PostgresServer server) : IClassFixture<PostgresS
 
     protected async Task UntilAsync(string sql, long count)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (await QueryAsync<long>(sql) != count)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 }

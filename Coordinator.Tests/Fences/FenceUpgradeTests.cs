@@ -25,9 +25,9 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
             await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.InstallFencesAsync()));
 
             Assert.EndsWith("version 2.", await QueryAsync<string>(Version), StringComparison.Ordinal);
-            PostgresException refused =
+            PostgresException rejected =
                 await Assert.ThrowsAsync<PostgresException>(() => ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 33, 33)"));
-            Assert.Equal(NpgsqlFences.RefusedSqlState, refused.SqlState);
+            Assert.Equal(NpgsqlFences.RefusedSqlState, rejected.SqlState);
             await ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 34, 34)");
             Assert.Equal(
                 (true, true),

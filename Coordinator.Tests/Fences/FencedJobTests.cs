@@ -19,7 +19,7 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
         await using TestCluster cluster = new();
         JobWork work = new();
         TaskCompletionSource goOn = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        List<Exception> refused = [];
+        List<Exception> rejected = [];
         await using JobInstance one = await StartAsync("one");
         await cluster.SkipAsync(TimeSpan.FromHours(1));
         await UntilAsync("SELECT count(*) FROM orders WHERE state = 'one 1'", 1);
@@ -28,9 +28,9 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
         await cluster.PauseHolderAsync(paused, TimeSpan.FromMinutes(1));
         await UntilAsync("SELECT count(*) FROM orders WHERE state = 'two 2'", 1);
         goOn.SetResult();
-        while (refused.Count < 2)
+        while (rejected.Count < 2)
             await cluster.AdvanceAsync(TimeSpan.Zero);
-        Assert.All(refused, e => Assert.IsType<FenceRefusedException>(e));
+        Assert.All(rejected, e => Assert.IsType<FenceRefusedException>(e));
         Assert.Equal("two 2", await StateAsync());
 
         Task<JobInstance> StartAsync(string name) => JobInstance.StartAsync(cluster, name, services => services
@@ -54,7 +54,7 @@ public sealed class FencedJobTests(PostgresServer server) : FenceTest(server)
             foreach (Shop late in new[] { shop, made })
             {
                 (await late.Orders.SingleAsync()).State = "late";
-                refused.Add(await Assert.ThrowsAnyAsync<Exception>(() => late.SaveChangesAsync()));
+                rejected.Add(await Assert.ThrowsAnyAsync<Exception>(() => late.SaveChangesAsync()));
             }
         }
     }

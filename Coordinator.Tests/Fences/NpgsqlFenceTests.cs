@@ -19,10 +19,10 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
         await ShipAsync(paused, "packed by 33", isolation);
         await ShipAsync(next, "shipped by 34", isolation);
 
-        FenceRefusedException refused = await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(paused, "lost", isolation));
+        FenceRefusedException rejected = await Assert.ThrowsAsync<FenceRefusedException>(() => ShipAsync(paused, "lost", isolation));
 
-        Assert.Equal("Token 33 of \"orders/42\" is rejected: only tokens from 34 on are allowed to write.", refused.Message);
-        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(refused.InnerException).SqlState);
+        Assert.Equal("Token 33 of \"orders/42\" is rejected: only tokens from 34 on are allowed to write.", rejected.Message);
+        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(rejected.InnerException).SqlState);
         Assert.Equal("shipped by 34", await StateAsync());
         await ShipAsync(next, "as often as it likes", isolation);
     }
@@ -66,12 +66,12 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
 
         if (isolation == IsolationLevel.ReadCommitted)
         {
-            await asserting.WaitAsync(Patience);
+            await asserting.WaitAsync(WaitTimeout);
             await using NpgsqlCommand read = new("SELECT state FROM orders WHERE id = 42", second);
             Assert.Equal("33", await read.ExecuteScalarAsync());
             return;
         }
-        PostgresException stale = await Assert.ThrowsAsync<PostgresException>(() => asserting.WaitAsync(Patience));
+        PostgresException stale = await Assert.ThrowsAsync<PostgresException>(() => asserting.WaitAsync(WaitTimeout));
         Assert.Equal((PostgresErrorCodes.SerializationFailure, true), (stale.SqlState, stale.IsTransient));
         await waiting.RollbackAsync();
         await ShipAsync(new HeldLock(34, "orders/42"), "34", isolation);

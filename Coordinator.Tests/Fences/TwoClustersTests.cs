@@ -80,10 +80,10 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
 
-        FenceRefusedException refused =
+        FenceRefusedException rejected =
             await Assert.ThrowsAsync<FenceRefusedException>(() => connection.AssertFenceAsync(older, transaction));
 
-        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(refused.InnerException).SqlState);
+        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(rejected.InnerException).SqlState);
         Assert.Equal(
             PostgresErrorCodes.InFailedSqlTransaction, (await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(connection, "late"))).SqlState);
     }
@@ -96,12 +96,13 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         await ShipAsync(newer, "newer");
         _older.CrashAll();
         Task asking = ShipAsync(older, "older");
-        await UntilAsync("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND state_change < clock_timestamp() - interval '0.2 s'", 1);
+        await UntilAsync(
+            "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND state_change < clock_timestamp() - interval '0.2 s'", 1);
 
-        await ShipAsync(newer, "newer again").WaitAsync(Patience);
+        await ShipAsync(newer, "newer again").WaitAsync(WaitTimeout);
 
         await _older.AdvanceAsync(TimeSpan.FromSeconds(30));
-        await Assert.ThrowsAsync<FenceRefusedException>(() => asking.WaitAsync(Patience));
+        await Assert.ThrowsAsync<FenceRefusedException>(() => asking.WaitAsync(WaitTimeout));
         Assert.Equal("newer again", await StateAsync());
     }
 

@@ -12,7 +12,7 @@ internal sealed class Bystander : IAsyncDisposable
 {
     private const string Key = "bystander/key";
     private static readonly TimeSpan Beat = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan Standstill = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Stall = TimeSpan.FromSeconds(1);
 
     private readonly CoordinatorClient _client;
     private readonly LockHandle _held;
@@ -21,7 +21,7 @@ internal sealed class Bystander : IAsyncDisposable
     private readonly Task _loop;
     private readonly Task _heart;
     private long _lastBeat = Stopwatch.GetTimestamp();
-    private int _standstills;
+    private int _stalls;
 
     private Bystander(CoordinatorClient client, LockHandle held)
     {
@@ -80,13 +80,13 @@ internal sealed class Bystander : IAsyncDisposable
 
     private async Task TimedAsync(Func<Task> request)
     {
-        int standstills = Volatile.Read(ref _standstills);
+        int stalls = Volatile.Read(ref _stalls);
         long from = Stopwatch.GetTimestamp();
         await request();
         TimeSpan took = Stopwatch.GetElapsedTime(from);
         // Ignore the latency of a request during which the machine stalled. Also check the time of the last heartbeat,
         // because the response can arrive before the heartbeat task detects the stall.
-        if (Volatile.Read(ref _standstills) == standstills && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastBeat)) < Standstill)
+        if (Volatile.Read(ref _stalls) == stalls && Stopwatch.GetElapsedTime(Volatile.Read(ref _lastBeat)) < Stall)
             _times.Add(took);
     }
 
@@ -95,8 +95,8 @@ internal sealed class Bystander : IAsyncDisposable
         while (!_stopping.IsCancellationRequested)
         {
             await Task.Delay(Beat);
-            if (Stopwatch.GetElapsedTime(_lastBeat) >= Standstill)
-                Interlocked.Increment(ref _standstills);
+            if (Stopwatch.GetElapsedTime(_lastBeat) >= Stall)
+                Interlocked.Increment(ref _stalls);
             Volatile.Write(ref _lastBeat, Stopwatch.GetTimestamp());
         }
     }

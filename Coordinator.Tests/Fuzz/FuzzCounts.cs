@@ -12,13 +12,13 @@ internal sealed class FuzzCounts
 
     public int this[string what] => _counts.GetValueOrDefault(what);
 
-    public void Count(HttpAnswer answer)
+    public void Count(HttpReply response)
     {
-        int status = (int)answer.Status;
+        int status = (int)response.Status;
         if (status < 500)
             Add($"HTTP {status / 100}xx");
         else
-            Add($"HTTP {status}{(answer.Body.Length > 0 ? $" {answer.Code}" : "")}");
+            Add($"HTTP {status}{(response.Body.Length > 0 ? $" {response.Code}" : "")}");
     }
 
     public void Closed() => Add("HTTP closed");

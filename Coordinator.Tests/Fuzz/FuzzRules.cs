@@ -17,20 +17,20 @@ internal static class FuzzRules
         HttpStatusCode.HttpVersionNotSupported, HttpStatusCode.MethodNotAllowed,
     ];
 
-    public static void Check(HttpAnswer answer, bool isHead)
+    public static void Check(HttpReply response, bool isHead)
     {
-        if ((int)answer.Status < 400)
+        if ((int)response.Status < 400)
             return;
-        if (!answer.Headers.ContainsKey("Content-Type"))
+        if (!response.Headers.ContainsKey("Content-Type"))
         {
-            if (answer.Body.Length > 0 || !OfTheServer.Contains(answer.Status))
-                throw new FuzzFinding($"{(int)answer.Status} without problem details: {answer.Text}");
+            if (response.Body.Length > 0 || !OfTheServer.Contains(response.Status))
+                throw new FuzzFinding($"{(int)response.Status} without problem details: {response.Text}");
             return;
         }
-        if (answer.Headers["Content-Type"] != "application/problem+json")
-            throw new FuzzFinding($"{(int)answer.Status} is {answer.Headers["Content-Type"]}");
+        if (response.Headers["Content-Type"] != "application/problem+json")
+            throw new FuzzFinding($"{(int)response.Status} is {response.Headers["Content-Type"]}");
         if (!isHead)
-            CheckProblem(answer);
+            CheckProblem(response);
     }
 
     /// <summary>
@@ -49,13 +49,13 @@ internal static class FuzzRules
         }
     }
 
-    private static void CheckProblem(HttpAnswer answer)
+    private static void CheckProblem(HttpReply response)
     {
-        JsonElement problem = answer.Json;
+        JsonElement problem = response.Json;
         string code = problem.GetProperty("code").GetString()!;
         if (!Enum.TryParse(code, out ErrorCode known) || known is ErrorCode.Internal or ErrorCode.Ok)
-            throw new FuzzFinding($"{(int)answer.Status} with the code {code}: {answer.Text}");
-        if (problem.GetProperty("status").GetInt32() != (int)answer.Status || problem.GetProperty("detail").GetString() is null or "")
-            throw new FuzzFinding($"{(int)answer.Status} has problem details with a different status or no detail text: {answer.Text}");
+            throw new FuzzFinding($"{(int)response.Status} with the code {code}: {response.Text}");
+        if (problem.GetProperty("status").GetInt32() != (int)response.Status || problem.GetProperty("detail").GetString() is null or "")
+            throw new FuzzFinding($"{(int)response.Status} has problem details with a different status or no detail text: {response.Text}");
     }
 }

@@ -10,8 +10,8 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
 {
     private const int HttpLanes = 10;
     private const int WireLanes = 24;
-    private const int FindingsMax = 5;
-    private const int ShownCharactersMax = 2000;
+    private const int MaxFindings = 5;
+    private const int MaxShownCharacters = 2000;
     private const int SessionsAge = 5000;
 
     private readonly List<string> _findings = [];
@@ -48,7 +48,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
     {
         HttpLane http = new(target);
         WireLane frames = new(target);
-        for (int number; (number = Interlocked.Increment(ref _number)) < _end && _findings.Count < FindingsMax;)
+        for (int number; (number = Interlocked.Increment(ref _number)) < _end && _findings.Count < MaxFindings;)
         {
             if (number % SessionsAge == 0)
                 await target.RenewSessionsAsync();
@@ -80,7 +80,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
                 _findings.Add(
                     $"case {number} of seed {seed}: {(e is FuzzFinding ? e.Message : e.ToString())}\n"
                     + $"replay: COORDINATOR_FUZZ_SEED={seed} COORDINATOR_FUZZ_CASE={(wire ? "wire" : "http")}:{number} scripts/fuzz\n"
-                    + shown[..Math.Min(shown.Length, ShownCharactersMax)]);
+                    + shown[..Math.Min(shown.Length, MaxShownCharacters)]);
             }
 
             return false;

@@ -32,9 +32,9 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
     {
         for (int i = 0; i < SessionCount; i++)
         {
-            HttpAnswer answer = await AskAsync("POST", "/v1/sessions", """{"ttlSeconds":3600}""");
-            Assert.Equal(HttpStatusCode.OK, answer.Status);
-            _sessions[i] = long.Parse(answer.Json.GetProperty("sessionId").GetString()!, CultureInfo.InvariantCulture);
+            HttpReply response = await AskAsync("POST", "/v1/sessions", """{"ttlSeconds":3600}""");
+            Assert.Equal(HttpStatusCode.OK, response.Status);
+            _sessions[i] = long.Parse(response.Json.GetProperty("sessionId").GetString()!, CultureInfo.InvariantCulture);
         }
     }
 
@@ -45,13 +45,13 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
         return tcp;
     }
 
-    public async Task<HttpAnswer> AskAsync(string method, string target, string? json = null)
+    public async Task<HttpReply> AskAsync(string method, string target, string? json = null)
     {
         using HttpClient client = new() { BaseAddress = address };
         using HttpRequestMessage request = new(new HttpMethod(method), target);
         if (json is not null)
             request.Content = new StringContent(json, new System.Net.Http.Headers.MediaTypeHeaderValue("application/json"));
         using HttpResponseMessage response = await client.SendAsync(request);
-        return new HttpAnswer(response.StatusCode, new Dictionary<string, string>(), await response.Content.ReadAsByteArrayAsync());
+        return new HttpReply(response.StatusCode, new Dictionary<string, string>(), await response.Content.ReadAsByteArrayAsync());
     }
 }

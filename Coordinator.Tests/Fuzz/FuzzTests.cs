@@ -23,10 +23,10 @@ public sealed class FuzzTests(ITestOutputHelper output)
 
     // The number of additional sockets that the server may have open after the run, because it opens database
     // connections as peers are added and removed. Leaked client sockets would far exceed this number.
-    private const int DatabaseSocketsMax = 10;
-    private const long GrowthBytesMax = 256L * 1024 * 1024;
+    private const int MaxDatabaseSockets = 10;
+    private const long MaxGrowthBytes = 256L * 1024 * 1024;
     private static readonly TimeSpan P99Max = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan SettleMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxSettle = TimeSpan.FromSeconds(60);
 
     [Fact]
     [Trait("Category", "Long")]
@@ -40,7 +40,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         await silo.ReadyAsync();
         await using Bystander bystander = await Bystander.StartAsync(home.Address);
         await using CoordinatorClient operating = new(home.Address.ToString());
-        GroupKeeper keeper = new(operating);
+        GroupKeeper primary = new(operating);
         FuzzRun run = new(new FuzzTarget(home.Address, bystander.SessionId), Routes(), seed);
         if (Environment.GetEnvironmentVariable("COORDINATOR_FUZZ_CASE")?.Split(':') is [var kind, var number])
         {
@@ -52,7 +52,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         SiloUse before = SiloUse.Of(silo.Pid);
         long startedAt = Stopwatch.GetTimestamp();
         using CancellationTokenSource keeping = new();
-        Task kept = Task.Run(() => keeper.RunAsync(keeping.Token));
+        Task kept = Task.Run(() => primary.RunAsync(keeping.Token));
         await run.RunAsync(1, cases);
         TimeSpan took = Stopwatch.GetElapsedTime(startedAt);
         await keeping.CancelAsync();
@@ -60,16 +60,17 @@ public sealed class FuzzTests(ITestOutputHelper output)
         (TimeSpan p99, int requests) = await bystander.StopAsync();
         output.WriteLine($"seed {seed}: {cases} cases in {took.TotalSeconds:F0} s, {cases / took.TotalSeconds:F0}/s: {run.Counts}");
         AssertNothingFound(run);
-        await keeper.RestoreAsync(SettleMax);
+        await primary.RestoreAsync(MaxSettle);
         SiloUse after = await SettledAsync(silo.Pid, before);
         output.WriteLine(
             $"bystander: {requests} requests, p99 {p99.TotalMilliseconds:F0} ms; resident {before.ResidentBytes >> 20} MiB before, "
-            + $"{after.ResidentBytes >> 20} MiB after; {before.Sockets} sockets before, {after.Sockets} after; {keeper.Repairs} peers added or removed to have three again");
+            + $"{after.ResidentBytes >> 20} MiB after; {before.Sockets} sockets before, {after.Sockets} after; "
+            + $"{primary.Repairs} peers added or removed to have three again");
 
         Assert.True(bystander.HoldsItsLock, "The bystander's session has ended.");
         Assert.True(p99 < P99Max, $"The bystander's p99 is {p99}.");
-        Assert.InRange(after.ResidentBytes - before.ResidentBytes, long.MinValue, GrowthBytesMax);
-        Assert.InRange(after.Sockets, 0, before.Sockets + DatabaseSocketsMax);
+        Assert.InRange(after.ResidentBytes - before.ResidentBytes, long.MinValue, MaxGrowthBytes);
+        Assert.InRange(after.Sockets, 0, before.Sockets + MaxDatabaseSockets);
         string errors = string.Join("\n", Errors(silo.Output));
         Assert.True(errors.Length == 0, errors);
         // A fuzzed request can claim to have seen a log index that does not exist, which correctly logs the rollback
@@ -106,8 +107,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
         Dictionary<string, string> headers = [];
         if (type is not null)
             headers.Add("Content-Type", type);
-        HttpAnswer answer = new((HttpStatusCode)status, headers, System.Text.Encoding.UTF8.GetBytes(body));
-        Assert.Throws<FuzzFinding>(() => FuzzRules.Check(answer, isHead: false));
+        HttpReply response = new((HttpStatusCode)status, headers, System.Text.Encoding.UTF8.GetBytes(body));
+        Assert.Throws<FuzzFinding>(() => FuzzRules.Check(response, isHead: false));
     }
 
     /// <summary>Returns each error in the log together with the following lines, which contain its details.</summary>
@@ -127,8 +128,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
         while (true)
         {
             SiloUse now = SiloUse.Of(pid);
-            bool settled = now.Sockets <= before.Sockets + DatabaseSocketsMax && now.ResidentBytes - before.ResidentBytes <= GrowthBytesMax;
-            if (settled || Stopwatch.GetElapsedTime(from) > SettleMax)
+            bool settled = now.Sockets <= before.Sockets + MaxDatabaseSockets && now.ResidentBytes - before.ResidentBytes <= MaxGrowthBytes;
+            if (settled || Stopwatch.GetElapsedTime(from) > MaxSettle)
                 return now;
             await Task.Delay(100);
         }

@@ -24,9 +24,9 @@ internal sealed class GroupKeeper(CoordinatorClient client)
     }
 
     /// <summary>Waits until the group has exactly three peers, all of them voters.</summary>
-    public async Task RestoreAsync(TimeSpan patience)
+    public async Task RestoreAsync(TimeSpan timeout)
     {
-        using var hangs = new CancellationTokenSource(patience);
+        using var hangs = new CancellationTokenSource(timeout);
         while (!await RepairAsync())
             await Task.Delay(LookInterval, hangs.Token);
     }

@@ -7,10 +7,10 @@ namespace Coordinator.Tests.Fuzz;
 /// <summary>A client that sends fuzzed HTTP requests one at a time and checks the responses.</summary>
 internal sealed class HttpLane(FuzzTarget target) : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
     // How long to wait for a response before the client closes its sending side. Kestrel does not respond after that.
-    private static readonly TimeSpan AnswerTime = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan WaitPatience = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ResponseTime = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(50);
 
     private TcpClient? _tcp;
     private HttpResponseReader? _reader;
@@ -43,22 +43,22 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
     private async Task<bool> AskAsync(HttpCase sent, bool reused, FuzzCounts counts)
     {
         await ConnectAsync();
-        using CancellationTokenSource deadline = new(sent.MayWait ? WaitPatience : Patience);
+        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : WaitTimeout);
         Task sending = SendAsync(_tcp!, sent.Bytes);
         try
         {
-            HttpAnswer? answer = await _reader!.ReadAsync(sent.IsHead, deadline.Token);
-            if (answer is null && reused)
+            HttpReply? response = await _reader!.ReadAsync(sent.IsHead, deadline.Token);
+            if (response is null && reused)
             {
                 Drop();
                 return false;
             }
-            if (answer is null)
+            if (response is null)
                 throw new FuzzFinding("The connection was closed without a response.");
-            FuzzRules.Check(answer, sent.IsHead);
-            counts.Count(answer);
+            FuzzRules.Check(response, sent.IsHead);
+            counts.Count(response);
             await sending;
-            if (Closes(answer))
+            if (Closes(response))
                 Drop();
         }
         catch (OperationCanceledException) when (sent.MayWait)
@@ -68,7 +68,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new FuzzFinding($"No response within {Patience.TotalSeconds} s.");
+            throw new FuzzFinding($"No response within {WaitTimeout.TotalSeconds} s.");
         }
         catch (EndOfStreamException e)
         {
@@ -92,7 +92,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
     {
         using TcpClient tcp = await target.ConnectAsync();
         HttpResponseReader reader = new(tcp.GetStream());
-        using CancellationTokenSource deadline = new(sent.MayWait ? WaitPatience : Patience);
+        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : WaitTimeout);
         Task sending = SendAsync(tcp, sent.Bytes);
         bool hasEnded = false;
         void SendNoMore()
@@ -100,14 +100,14 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
             Volatile.Write(ref hasEnded, true);
             End(tcp);
         }
-        using Timer end = new(_ => SendNoMore(), null, sent.Stalls ? Timeout.InfiniteTimeSpan : AnswerTime, Timeout.InfiniteTimeSpan);
+        using Timer end = new(_ => SendNoMore(), null, sent.Stalls ? Timeout.InfiniteTimeSpan : ResponseTime, Timeout.InfiniteTimeSpan);
         try
         {
-            while (await reader.ReadAsync(sent.IsHead, deadline.Token) is { } answer)
+            while (await reader.ReadAsync(sent.IsHead, deadline.Token) is { } response)
             {
-                FuzzRules.Check(answer, sent.IsHead);
-                counts.Count(answer);
-                if (answer.Status == HttpStatusCode.SwitchingProtocols)
+                FuzzRules.Check(response, sent.IsHead);
+                counts.Count(response);
+                if (response.Status == HttpStatusCode.SwitchingProtocols)
                     return;
                 SendNoMore();
             }
@@ -120,7 +120,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new FuzzFinding($"The connection is still open after {Patience.TotalSeconds} s.");
+            throw new FuzzFinding($"The connection is still open after {WaitTimeout.TotalSeconds} s.");
         }
         // Kestrel also aborts a response if the client has closed its sending side.
         catch (EndOfStreamException e) when (!Volatile.Read(ref hasEnded))
@@ -172,7 +172,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         _tcp = null;
     }
 
-    private static bool Closes(HttpAnswer answer) =>
-        answer.Status == HttpStatusCode.SwitchingProtocols
-        || answer.Headers.GetValueOrDefault("Connection", "").Contains("close", StringComparison.OrdinalIgnoreCase);
+    private static bool Closes(HttpReply response) =>
+        response.Status == HttpStatusCode.SwitchingProtocols
+        || response.Headers.GetValueOrDefault("Connection", "").Contains("close", StringComparison.OrdinalIgnoreCase);
 }

@@ -15,7 +15,7 @@ internal sealed class HttpResponseReader(NetworkStream stream)
 
     /// <summary>Reads the next response. A connection reset throws.</summary>
     /// <returns>The response, or <see langword="null"/> if the connection has ended.</returns>
-    public async Task<HttpAnswer?> ReadAsync(bool isHead, CancellationToken deadline)
+    public async Task<HttpReply?> ReadAsync(bool isHead, CancellationToken deadline)
     {
         int end;
         while ((end = Received.IndexOf("\r\n\r\n"u8)) < 0)
@@ -24,7 +24,7 @@ internal sealed class HttpResponseReader(NetworkStream stream)
                 return null;
         }
 
-        HttpAnswer head = HttpAnswer.Parse(Encoding.Latin1.GetString(Received[..(end + 4)]));
+        HttpReply head = HttpReply.Parse(Encoding.Latin1.GetString(Received[..(end + 4)]));
         Consume(end + 4);
         if ((int)head.Status < 200 && head.Status != HttpStatusCode.SwitchingProtocols)
             return await ReadAsync(isHead, deadline);
@@ -35,9 +35,9 @@ internal sealed class HttpResponseReader(NetworkStream stream)
                 throw new EndOfStreamException($"The response ended after {_received.WrittenCount} of {length} bytes.");
         }
 
-        HttpAnswer answer = head with { Body = Received[..length].ToArray() };
+        HttpReply response = head with { Body = Received[..length].ToArray() };
         Consume(length);
-        return answer;
+        return response;
     }
 
     private ReadOnlySpan<byte> Received => _received.WrittenSpan;

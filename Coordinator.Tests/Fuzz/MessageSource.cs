@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Fuzz;
 /// </summary>
 internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
 {
-    private const int DepthMax = 6;
+    private const int MaxDepth = 6;
 
     public T Draw<T>() where T : IMessage<T>, new() => (T)Draw(new T().Descriptor, depth: 0);
 
@@ -34,7 +34,7 @@ internal sealed class MessageSource(Random random, IReadOnlyList<long> sessions)
 
     private void Fill(IMessage message, FieldDescriptor field, int depth)
     {
-        if (depth == DepthMax)
+        if (depth == MaxDepth)
             return;
         if (!field.IsRepeated)
         {

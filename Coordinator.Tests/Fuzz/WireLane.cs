@@ -15,12 +15,12 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     // that the server has read the whole case. The id is far from any generated id.
     private const long MarkerBase = 1L << 61;
     private static readonly Query MarkerQuery = new() { Serializable = true, GetConfig = new GetConfig { Key = "marker" } };
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan BrokenPatience = TimeSpan.FromMilliseconds(200);
-    private static readonly ErrorCode[] Refusals = [ErrorCode.InvalidRequest, ErrorCode.RequestTooLarge];
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan BrokenTimeout = TimeSpan.FromMilliseconds(200);
+    private static readonly ErrorCode[] Rejections = [ErrorCode.InvalidRequest, ErrorCode.RequestTooLarge];
 
     private RawWebSocket? _socket;
-    private FrameDecoder<ServerFrame> _answers = FrameDecoder.ForClient();
+    private FrameDecoder<ServerFrame> _responses = FrameDecoder.ForClient();
     private FrameDecoder<ClientFrame> _model = FrameDecoder.ForSilo();
 
     /// <summary>The correlation ids of the next case start above this value.</summary>
@@ -101,7 +101,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     /// </returns>
     private async Task<bool> ReadAsync(HashSet<long> expected, bool understood)
     {
-        using CancellationTokenSource deadline = new(understood ? Patience : BrokenPatience);
+        using CancellationTokenSource deadline = new(understood ? WaitTimeout : BrokenTimeout);
         long marker = MarkerBase + NextId;
         bool failed = false;
         try
@@ -111,7 +111,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
                 if (await _socket!.ReceiveAsync(deadline.Token) is not { } message)
                     return failed || !understood ? false : throw new FuzzFinding($"The connection ended without a failure: {_socket.End}");
                 List<ServerFrame> frames = [];
-                if (_answers.Decode(message, frames) is { } error)
+                if (_responses.Decode(message, frames) is { } error)
                     throw new FuzzFinding($"The server sent a message that cannot be decoded: {error.Message}");
                 foreach (ServerFrame frame in frames)
                 {
@@ -132,7 +132,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         catch (OperationCanceledException)
         {
             throw new FuzzFinding(
-                $"No response within {Patience.TotalSeconds} s for: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
+                $"No response within {WaitTimeout.TotalSeconds} s for: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
         }
     }
 
@@ -140,7 +140,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     {
         if (frame.BodyCase != ServerFrame.BodyOneofCase.Failure)
             return false;
-        if (!Refusals.Contains(frame.Failure.Code) || frame.Failure.Message.Length == 0)
+        if (!Rejections.Contains(frame.Failure.Code) || frame.Failure.Message.Length == 0)
             throw new FuzzFinding($"A failure with the code {frame.Failure.Code}: {frame.Failure.Message}");
         return true;
     }
@@ -173,7 +173,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         if (_socket is not null)
             return;
         _socket = await RawWebSocket.ConnectAsync(target);
-        _answers = FrameDecoder.ForClient();
+        _responses = FrameDecoder.ForClient();
         _model = FrameDecoder.ForSilo();
         if (greet)
             await _socket.SendAsync(MessageOf(new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion } }));

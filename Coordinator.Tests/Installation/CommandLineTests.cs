@@ -27,14 +27,14 @@ public sealed class CommandLineTests
     [InlineData("snapshot", "save", "--database", "Host=db;Password=SECRET")]
     public async Task A_misplaced_password_is_not_echoed_in_the_error_message(params string[] args)
     {
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(async () =>
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(async () =>
         {
             if (OperatorCommands.Knows(args))
                 await OperatorCommands.RunAsync(args, CancellationToken.None);
             CommandLine.Check(args);
         });
-        Assert.Matches("is not a valid (command|argument)|is not recognized|Unknown argument", refusal.Message);
-        Assert.DoesNotContain("SECRET", refusal.Message, StringComparison.Ordinal);
+        Assert.Matches("is not a valid (command|argument)|is not recognized|Unknown argument", rejection.Message);
+        Assert.DoesNotContain("SECRET", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -57,7 +57,8 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData("b.json", "--config", "a.json", "--CONFIG=b.json")]
     [InlineData(null, "--data", "--config", "--listen", "x")]
-    public void The_last_config_argument_determines_the_configuration_file(string? file, params string[] args) => Assert.Equal(file, CommandLine.FindConfigFile(args));
+    public void The_last_config_argument_determines_the_configuration_file(string? file, params string[] args) =>
+        Assert.Equal(file, CommandLine.FindConfigFile(args));
 
     [Theory]
     [InlineData(true, "--version")]

@@ -12,10 +12,10 @@ public sealed class FolderLockTests : IDisposable
     public void A_locked_folder_is_rejected_with_its_path_and_the_pid_of_its_holder()
     {
         using FolderLock held = FolderLock.Take(_folder);
-        StartupException refusal = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
-        Assert.Equal(ExitCode.DataFolderInUse, refusal.ExitCode);
-        Assert.Contains(_folder, refusal.Message, StringComparison.Ordinal);
-        Assert.Contains($"pid {Environment.ProcessId}", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
+        Assert.Equal(ExitCode.DataFolderInUse, rejection.ExitCode);
+        Assert.Contains(_folder, rejection.Message, StringComparison.Ordinal);
+        Assert.Contains($"pid {Environment.ProcessId}", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -32,9 +32,9 @@ public sealed class FolderLockTests : IDisposable
             return;
         string holder = Path.Combine(_folder, "silo.pid");
         File.CreateSymbolicLink(holder, "/dev/full");
-        StartupException refusal = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
-        Assert.Equal(ExitCode.Failed, refusal.ExitCode);
-        Assert.Contains("No space left", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
+        Assert.Equal(ExitCode.Failed, rejection.ExitCode);
+        Assert.Contains("No space left", rejection.Message, StringComparison.Ordinal);
 
         // Verify that the failed attempt did not leave the folder locked.
         File.Delete(holder);
@@ -46,7 +46,7 @@ public sealed class FolderLockTests : IDisposable
     {
         string file = Path.Combine(_folder, "file");
         File.WriteAllText(file, "");
-        StartupException refusal = Assert.Throws<StartupException>(() => DataFolder.Open(Path.Combine(file, "data")));
-        Assert.Contains(file, refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => DataFolder.Open(Path.Combine(file, "data")));
+        Assert.Contains(file, rejection.Message, StringComparison.Ordinal);
     }
 }

@@ -50,10 +50,10 @@ public sealed class FolderOriginTests : IDisposable
         MakeCopy();
         using DataFolder running = DataFolder.Open(First), copy = DataFolder.Open(Copy);
 
-        StartupException refusal = Assert.Throws<StartupException>(() => FolderOrigin.FindCopied(Copy));
+        StartupException rejection = Assert.Throws<StartupException>(() => FolderOrigin.FindCopied(Copy));
 
-        Assert.Equal(ExitCode.DataFolderInUse, refusal.ExitCode);
-        Assert.All((string[])[First, Copy, "--restore"], part => Assert.Contains(part, refusal.Message, StringComparison.Ordinal));
+        Assert.Equal(ExitCode.DataFolderInUse, rejection.ExitCode);
+        Assert.All((string[])[First, Copy, "--restore"], part => Assert.Contains(part, rejection.Message, StringComparison.Ordinal));
     }
 
     [Fact]

@@ -50,10 +50,10 @@ public sealed class ProgramSearchTests : IDisposable
     public async Task A_data_directory_whose_version_is_not_installed_is_rejected_with_both_versions()
     {
         Install("usual/17/bin", "17.1");
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FindAsync(dataMajor: 14));
-        Assert.Contains("PostgreSQL 14", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("17.1", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("docs/upgrading.md", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(() => FindAsync(dataMajor: 14));
+        Assert.Contains("PostgreSQL 14", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains("17.1", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains("docs/upgrading.md", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -70,8 +70,8 @@ public sealed class ProgramSearchTests : IDisposable
     {
         Install("usual/13/bin", "13.9");
         File.Delete(Path.Combine(Install("usual/16/bin", "16.1"), "pg_ctl"));
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FindAsync());
-        Assert.Contains("13.9", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(() => FindAsync());
+        Assert.Contains("13.9", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -37,8 +37,8 @@ public sealed class ServerAddressFileTests : IAsyncLifetime
         string[] note = await File.ReadAllLinesAsync(Note);
         await File.WriteAllLinesAsync(Note, [.. note[..3], $"{note[3]}0"]);
 
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => ChooseAsync(isUsed: true));
-        Assert.Equal(ExitCode.DataFolderInUse, refusal.ExitCode);
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(() => ChooseAsync(isUsed: true));
+        Assert.Equal(ExitCode.DataFolderInUse, rejection.ExitCode);
 
         // Simulate that the first container is gone and a new container has mounted its volume.
         Assert.Equal(_address, await ChooseAsync(isUsed: false));

@@ -16,20 +16,20 @@ public sealed class ServerProcessesLockTests
         using Process first = Start(processes, folder, "first"), second = Start(processes, folder, "second");
         try
         {
-            using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+            using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
             while (!File.Exists(Path.Combine(folder, "first")) || !File.Exists(Path.Combine(folder, "second")))
-                await Task.Delay(10, patience.Token);
+                await Task.Delay(10, timeout.Token);
             Assert.False(processes.AreElsewhere);
 
             // Pretend that the processes run in another container.
-            await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", patience.Token);
+            await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", timeout.Token);
             Assert.True(processes.AreElsewhere);
             first.Kill(entireProcessTree: true);
-            await first.WaitForExitAsync(patience.Token);
+            await first.WaitForExitAsync(timeout.Token);
             Assert.True(processes.AreElsewhere);
             second.Kill(entireProcessTree: true);
             while (processes.AreElsewhere)
-                await Task.Delay(10, patience.Token);
+                await Task.Delay(10, timeout.Token);
         }
         finally
         {

@@ -20,14 +20,16 @@ public sealed class AspireTests
 {
     private const string Token = "a-token-that-nobody-guesses";
 
-    private readonly IDistributedApplicationBuilder _builder = DistributedApplication.CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true });
+    private readonly IDistributedApplicationBuilder _builder =
+        DistributedApplication.CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true });
 
     [Fact]
     public async Task WithReference_provides_the_settings_that_the_client_reads()
     {
         IResourceBuilder<CoordinatorResource> coordinator = _builder.AddCoordinator("coordinator", token: GivenToken());
         Allocate(coordinator);
-        IResourceBuilder<ExecutableResource> shop = _builder.AddExecutable("shop", "dotnet", ".", "shop.dll").WithReference(coordinator).WithReference(coordinator, "Archive");
+        IResourceBuilder<ExecutableResource> shop =
+            _builder.AddExecutable("shop", "dotnet", ".", "shop.dll").WithReference(coordinator).WithReference(coordinator, "Archive");
 
         IConfiguration settings = await SettingsOfAsync(shop.Resource);
 
@@ -50,7 +52,8 @@ public sealed class AspireTests
 
         Assert.Equal((8080, true, Token), (options.Listen.Port, options.RequireAuthentication, options.OperatorToken));
         Assert.Contains("coordinator", options.AllowedHosts);
-        Assert.Equal(("kept", "/data"), coordinator.Resource.Annotations.OfType<ContainerMountAnnotation>().Select(mount => (mount.Source, mount.Target)).Single());
+        Assert.Equal(("kept", "/data"),
+            coordinator.Resource.Annotations.OfType<ContainerMountAnnotation>().Select(mount => (mount.Source, mount.Target)).Single());
         Assert.Single(coordinator.Resource.Annotations.OfType<HealthCheckAnnotation>());
         ContainerImageAnnotation image = coordinator.Resource.Annotations.OfType<ContainerImageAnnotation>().Single();
         Assert.Equal(("coordinator", "latest"), (image.Image, image.Tag));
@@ -59,7 +62,8 @@ public sealed class AspireTests
     [Fact]
     public async Task An_executable_listens_on_the_Aspire_endpoint_and_stores_its_data_under_the_app_host()
     {
-        IResourceBuilder<CoordinatorProgramResource> coordinator = _builder.AddCoordinatorProgram("coordinator", "silo/Coordinator.Silo.dll", token: GivenToken());
+        IResourceBuilder<CoordinatorProgramResource> coordinator =
+            _builder.AddCoordinatorProgram("coordinator", "silo/Coordinator.Silo.dll", token: GivenToken());
         Allocate(coordinator);
 
         CoordinatorOptions options = OptionsReader.Read(await SettingsOfAsync(coordinator.Resource));
@@ -80,14 +84,15 @@ public sealed class AspireTests
             : _builder.AddCoordinatorProgram("coordinator", "silo/Coordinator.Silo.dll", token: GivenToken());
         Allocate(coordinator);
         CoordinatorOptions options = OptionsReader.Read(await SettingsOfAsync((IResourceWithEnvironment)coordinator.Resource));
-        HostAndOriginGuard guard = new(new HttpInterfaceOptions { AllowedHosts = options.AllowedHosts }, new AllowedOrigins(new HttpInterfaceOptions()), NullLogger.Instance);
+        HostAndOriginGuard guard = new(new HttpInterfaceOptions { AllowedHosts = options.AllowedHosts },
+            new AllowedOrigins(new HttpInterfaceOptions()), NullLogger.Instance);
 
         string[] names = ["aspire.dev.internal", "host.docker.internal", "host.containers.internal", "coordinator-shop.dev.localhost",
             .. isContainer ? ["coordinator", "coordinator.dev.internal", "locks"] : Array.Empty<string>()];
-        Assert.All(names, name => Assert.Null(Refusal(name)));
-        Assert.NotNull(Refusal("shop.example"));
+        Assert.All(names, name => Assert.Null(Rejection(name)));
+        Assert.NotNull(Rejection("shop.example"));
 
-        RequestRefusal? Refusal(string name)
+        RequestRejection? Rejection(string name)
         {
             DefaultHttpContext context = new();
             context.Request.Host = new HostString(name, 4711);

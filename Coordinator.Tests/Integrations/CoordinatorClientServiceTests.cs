@@ -16,7 +16,7 @@ namespace Coordinator.Tests.Integrations;
 public sealed class CoordinatorClientServiceTests
 {
     private const string Nowhere = "http://127.0.0.1:1";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Theory]
     [InlineData("SessionTtl", "30s")]
@@ -110,7 +110,7 @@ public sealed class CoordinatorClientServiceTests
         {
             await host.StartAsync();
             client = host.Services.GetRequiredService<CoordinatorClient>();
-            LockHandle held = await client.Locks.AcquireAsync("a", Patience);
+            LockHandle held = await client.Locks.AcquireAsync("a", WaitTimeout);
             Assert.Single(silo.Look(cluster => cluster.Held.ToArray()));
             Assert.True(held.IsHeld);
             await host.StopAsync();
@@ -150,10 +150,11 @@ public sealed class CoordinatorClientServiceTests
             [("Endpoints", silo.Address)]);
         await host.StartAsync();
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(
-            [("away-live", HealthStatus.Healthy), ("away-ready", HealthStatus.Unhealthy), ("coordinator-live", HealthStatus.Healthy), ("coordinator-ready", HealthStatus.Healthy)],
+            [("away-live", HealthStatus.Healthy), ("away-ready", HealthStatus.Unhealthy),
+                ("coordinator-live", HealthStatus.Healthy), ("coordinator-ready", HealthStatus.Healthy)],
             report.Entries.Select(entry => (entry.Key, entry.Value.Status)).Order());
         Assert.Equal([CoordinatorHealthChecksBuilderExtensions.ReadyTag], report.Entries["away-ready"].Tags);
         Assert.Equal([CoordinatorHealthChecksBuilderExtensions.LiveTag], report.Entries["away-live"].Tags);
@@ -164,14 +165,14 @@ public sealed class CoordinatorClientServiceTests
     public async Task A_PermissionDenied_response_counts_as_healthy()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        silo.Intercept = (frame, answers) => frame.Query is not null && answers.TryWrite(new ServerFrame
+        silo.Intercept = (frame, responses) => frame.Query is not null && responses.TryWrite(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
             Query = new QueryAnswer { Error = ErrorCode.PermissionDenied },
         });
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address)]);
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Healthy, report.Status);
     }
@@ -186,7 +187,7 @@ public sealed class CoordinatorClientServiceTests
         using CancellationTokenSource waits = new();
         Task waiting = client.Locks.AcquireAsync("orders/42", cancellationToken: waits.Token);
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Healthy, report.Status);
         await waits.CancelAsync();
@@ -199,7 +200,7 @@ public sealed class CoordinatorClientServiceTests
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator());
         await host.Services.GetRequiredService<CoordinatorClient>().DisposeAsync();
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Unhealthy, report.Entries["coordinator-live"].Status);
     }

@@ -25,7 +25,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
     private static readonly TimeSpan Short = TimeSpan.FromMilliseconds(500);
 
     private readonly RecordedLog _log = new();
@@ -76,7 +76,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
 
         using Built configuration = Build("order/");
 
-        Assert.Equal(("CHF", "XL", null, "fourth"), (configuration["Shop:Currency"], configuration["Shop:Sizes:0"], configuration["Shop:Sizes:1"], configuration["Shop:Name"]));
+        Assert.Equal(("CHF", "XL", null, "fourth"),
+            (configuration["Shop:Currency"], configuration["Shop:Sizes:0"], configuration["Shop:Sizes:1"], configuration["Shop:Name"]));
         await configuration.ChangeAsync(() => Stored.DeleteAsync("order/shop:NAME"));
         Assert.Equal("third", configuration["Shop:Name"]);
         await configuration.ChangeAsync(() => Stored.DeleteAsync("order/Shop/Currency"));
@@ -94,10 +95,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             () => seen.Writer.TryWrite($"{configuration["a"]}{configuration["b"]}{configuration["c"]}"));
 
         await Stored.Transaction().Then(Step.Put("whole/a", "2"), Step.Delete("whole/b"), Step.Put("whole/c", "2")).ExecuteAsync();
-        Assert.Equal("22", await seen.Reader.ReadAsync().AsTask().WaitAsync(Patience));
+        Assert.Equal("22", await seen.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout));
 
         await Stored.PutAsync("whole/a", "3");
-        Assert.Equal("32", await seen.Reader.ReadAsync().AsTask().WaitAsync(Patience));
+        Assert.Equal("32", await seen.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Null(configuration["b"]);
     }
 
@@ -168,23 +169,24 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     public async Task The_last_valid_JSON_value_of_a_key_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.Patience }))
+        await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.WaitTimeout }))
         {
             await client.Configuration.PutAsync("alone/Other", "1");
             await client.Configuration.PutAsync("alone/Shop", """{"Max":10}""");
             await client.Configuration.PutAsync("alone/Shop", """{"Max":20""");
         }
-        silo.Intercept = (frame, answers) =>
+        silo.Intercept = (frame, responses) =>
         {
             if (frame.Query is not { } query || query is { Serializable: true, GetConfig: null })
                 return false;
-            QueryAnswer answer = new() { Error = ErrorCode.NoQuorum };
+            QueryAnswer response = new() { Error = ErrorCode.NoQuorum };
             if (query.Serializable)
             {
-                answer = silo.Look(cluster => cluster.Read(query)).Clone();
-                (answer.Entries[0].Value, answer.Entries[0].Version, answer.Entries[0].ModifyRevision) = (ByteString.CopyFromUtf8("""{"Max":10}"""), 1, 2);
+                response = silo.Look(cluster => cluster.Read(query)).Clone();
+                (response.Entries[0].Value, response.Entries[0].Version, response.Entries[0].ModifyRevision) =
+                    (ByteString.CopyFromUtf8("""{"Max":10}"""), 1, 2);
             }
-            return answers.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
+            return responses.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
         };
 
         using Built configuration = Build("alone", silo.Address, options => options.StartTimeout = TimeSpan.FromSeconds(5));
@@ -255,12 +257,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("slow/a", "1");
         using Built configuration = Build("slow");
         using ManualResetEventSlim released = new();
-        List<string?> told = [];
+        List<string?> reported = [];
         using IDisposable watching = ChangeToken.OnChange(configuration.Root.GetReloadToken, () =>
         {
-            lock (told)
-                told.Add(configuration["a"]);
-            released.Wait(Patience);
+            lock (reported)
+                reported.Add(configuration["a"]);
+            released.Wait(WaitTimeout);
         });
 
         for (int i = 2; i <= 500; i++)
@@ -270,10 +272,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
 
         await UntilAsync(() =>
         {
-            lock (told)
-                return told[^1] == "500";
+            lock (reported)
+                return reported[^1] == "500";
         });
-        Assert.InRange(told.Count, 2, 10);
+        Assert.InRange(reported.Count, 2, 10);
         Assert.Contains(_log.Lines, line => line.Id == 4321);
     }
 
@@ -376,8 +378,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         static async Task<FakeSilo> StartAsync(string clusterId)
         {
             FakeSilo silo = await FakeSilo.StartAsync();
-            silo.Intercept = (frame, answers) => frame.BodyCase == ClientFrame.BodyOneofCase.Hello
-                && answers.TryWrite(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "fake", ClusterId = clusterId } });
+            silo.Intercept = (frame, responses) => frame.BodyCase == ClientFrame.BodyOneofCase.Hello
+                && responses.TryWrite(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "fake", ClusterId = clusterId } });
             return silo;
         }
     }
@@ -564,7 +566,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo ahead = await FakeSilo.StartAsync();
         await using FakeSilo behind = await FakeSilo.StartAsync();
-        behind.Intercept = (frame, answers) => frame.Query is { Serializable: false } && answers.TryWrite(new ServerFrame
+        behind.Intercept = (frame, responses) => frame.Query is { Serializable: false } && responses.TryWrite(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
             Query = new QueryAnswer { Error = ErrorCode.NoQuorum },
@@ -672,7 +674,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         long began = Stopwatch.GetTimestamp();
         while (!holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(began) < Patience);
+            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
             await Task.Yield();
         }
     }
@@ -690,7 +692,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             TaskCompletionSource changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
             using IDisposable registration = root.GetReloadToken().RegisterChangeCallback(_ => changed.TrySetResult(), null);
             await change();
-            await changed.Task.WaitAsync(Patience);
+            await changed.Task.WaitAsync(WaitTimeout);
         }
 
         public void Dispose() => (root as IDisposable)?.Dispose();

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Integrations;
 [Trait("Category", "Long")]
 public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     [Fact]
     public async Task Waiting_tasks_get_their_permits_and_locks_when_the_client_is_at_its_limit_of_waiting_requests()
@@ -16,36 +16,36 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
         string[] names = ["imports/1", "imports/2"];
         SemaphoreHandle[] held = [.. await Task.WhenAll(names.Select(name => client.Semaphores.AcquireAsync(name, 1)))];
         Task<SemaphoreHandle>[] waiting = [.. Enumerable.Range(0, 1024).Select(i => client.Semaphores.AcquireAsync(names[i % 2], 1))];
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         // Requests for contended semaphores can use only half of the client's limit of waiting requests. Requests for
         // locks then use the other half.
         foreach (string name in names)
         {
-            while ((await group.Client.Semaphores.DescribeAsync(name, patience.Token))?.Waiters.Count < waiting.Length / 4)
-                await Task.Delay(100, patience.Token);
+            while ((await group.Client.Semaphores.DescribeAsync(name, timeout.Token))?.Waiters.Count < waiting.Length / 4)
+                await Task.Delay(100, timeout.Token);
         }
         await using CoordinatorClient other = new(group.Address);
         LockHandle[] busy = await Task.WhenAll(Enumerable.Range(0, 512).Select(i => other.Locks.AcquireAsync($"busy/{i}")));
         Task<LockHandle>[] blocked = [.. busy.Select(handle => client.Locks.AcquireAsync(handle.Name))];
-        while ((await group.Client.Locks.DescribeAsync(busy[^1].Name, patience.Token))?.Waiters.Count is not 1)
-            await Task.Delay(100, patience.Token);
+        while ((await group.Client.Locks.DescribeAsync(busy[^1].Name, timeout.Token))?.Waiters.Count is not 1)
+            await Task.Delay(100, timeout.Token);
 
         foreach (SemaphoreHandle permit in held)
-            await permit.ReleaseAsync().WaitAsync(Patience);
+            await permit.ReleaseAsync().WaitAsync(WaitTimeout);
         for (int i = 0; i < 10; i++)
         {
-            Task<SemaphoreHandle> granted = await Task.WhenAny(waiting).WaitAsync(Patience);
-            await (await granted).ReleaseAsync().WaitAsync(Patience);
+            Task<SemaphoreHandle> granted = await Task.WhenAny(waiting).WaitAsync(WaitTimeout);
+            await (await granted).ReleaseAsync().WaitAsync(WaitTimeout);
             waiting = [.. waiting.Where(task => task != granted)];
         }
-        await Task.WhenAll(busy.Select(handle => handle.ReleaseAsync())).WaitAsync(Patience);
-        Assert.All(await Task.WhenAll(blocked).WaitAsync(Patience), handle => Assert.True(handle.IsHeld));
+        await Task.WhenAll(busy.Select(handle => handle.ReleaseAsync())).WaitAsync(WaitTimeout);
+        Assert.All(await Task.WhenAll(blocked).WaitAsync(WaitTimeout), handle => Assert.True(handle.IsHeld));
     }
 
     [Fact]
     public async Task Many_concurrent_large_reads_all_complete()
     {
-        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [group.Address], RequestTimeout = Patience });
+        await using CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = [group.Address], RequestTimeout = WaitTimeout });
         await client.Configuration.PutAsync("large", new byte[Limits.ValueBytesMax]);
 
         await Task.WhenAll(Enumerable.Range(0, 48).Select(async _ =>

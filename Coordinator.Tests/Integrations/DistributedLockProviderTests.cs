@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>Tests the DistributedLock providers as applications create and use them.</summary>
 public sealed class DistributedLockProviderTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Providers_created_for_each_use_share_one_connection_and_one_session()
@@ -20,7 +20,7 @@ public sealed class DistributedLockProviderTests
         {
             // A different spelling of the address counts as the same address.
             CoordinatorDistributedSynchronizationProvider provider = new(i % 2 == 0 ? silo.Address : $"{silo.Address}/");
-            await using IDistributedSynchronizationHandle handle = await provider.CreateLock("a").AcquireAsync(Patience);
+            await using IDistributedSynchronizationHandle handle = await provider.CreateLock("a").AcquireAsync(WaitTimeout);
         }
 
         Assert.Equal(1, silo.Accepted);
@@ -32,7 +32,7 @@ public sealed class DistributedLockProviderTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         CoordinatorDistributedSynchronizationProvider first = new(silo.Address);
         CoordinatorDistributedSynchronizationProvider second = new(silo.Address);
-        IDistributedSynchronizationHandle held = await first.CreateLock("a").AcquireAsync(Patience);
+        IDistributedSynchronizationHandle held = await first.CreateLock("a").AcquireAsync(WaitTimeout);
 
         await first.DisposeAsync();
         first.Dispose();
@@ -41,7 +41,7 @@ public sealed class DistributedLockProviderTests
 
         Assert.True(held.HandleLostToken.IsCancellationRequested);
         await using CoordinatorDistributedSynchronizationProvider next = new(silo.Address);
-        await (await next.CreateLock("a").AcquireAsync(Patience)).DisposeAsync();
+        await (await next.CreateLock("a").AcquireAsync(WaitTimeout)).DisposeAsync();
         Assert.Equal(2, silo.Accepted);
     }
 
@@ -78,7 +78,7 @@ public sealed class DistributedLockProviderTests
 
         Func<Task<IDistributedSynchronizationHandle?>>[] forms =
         [
-            async () => await both.AcquireAsync(Patience), () => Task.FromResult<IDistributedSynchronizationHandle?>(both.Acquire(Patience)),
+            async () => await both.AcquireAsync(WaitTimeout), () => Task.FromResult<IDistributedSynchronizationHandle?>(both.Acquire(WaitTimeout)),
             async () => await both.TryAcquireAsync(), () => Task.FromResult(both.TryAcquire()),
         ];
         foreach (Func<Task<IDistributedSynchronizationHandle?>> acquire in forms)
@@ -109,7 +109,7 @@ public sealed class DistributedLockProviderTests
         await cluster.AdvanceAsync(TimeSpan.Zero);
         Assert.Null(await one.TryAcquireAllLocksAsync(["b", "c"]));
         await b.DisposeAsync();
-        await Task.WhenAll(first, second).WaitAsync(Patience);
+        await Task.WhenAll(first, second).WaitAsync(WaitTimeout);
 
         (await other.TryAcquireAllLocksAsync(["a", "b"]))!.Dispose();
         one.AcquireAllLocks(["b", "a"]).Dispose();
@@ -130,7 +130,7 @@ public sealed class DistributedLockProviderTests
 
         await Task.WhenAll(
             RepeatAsync(() => atOnce.AcquireAllLocksAsync(["a", "b"])),
-            RepeatAsync(() => inOrder.AcquireAllLocksAsync(["a", "b"]))).WaitAsync(Patience);
+            RepeatAsync(() => inOrder.AcquireAllLocksAsync(["a", "b"]))).WaitAsync(WaitTimeout);
 
         static async Task RepeatAsync(Func<ValueTask<IDistributedSynchronizationHandle>> acquire)
         {

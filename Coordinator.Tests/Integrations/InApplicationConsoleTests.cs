@@ -64,8 +64,8 @@ public sealed class InApplicationConsoleTests(PostgresServer server) : InApplica
         request.Headers.Add("Accept", accept);
         if (user is not null)
             request.Headers.Add(UserHeader, user);
-        using HttpResponseMessage answer = await client.SendAsync(request);
-        return (answer.StatusCode, await answer.Content.ReadAsStringAsync());
+        using HttpResponseMessage response = await client.SendAsync(request);
+        return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
     private async Task<WebApplication> StartAsync(Action<WebApplication> map, Action<AuthorizationOptions>? configure = null)

@@ -90,7 +90,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         {
             await QueryAsync(
                 replica, $"CREATE SUBSCRIPTION replica CONNECTION '{Server.ConnectionInfo(Database)}' PUBLICATION everything WITH (create_slot = false)");
-            using CancellationTokenSource timeout = new(Patience);
+            using CancellationTokenSource timeout = new(WaitTimeout);
             while (await QueryAsync(replica, "SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel") is not true)
                 await Task.Delay(20, timeout.Token);
             await QueryAsync(replica, "DROP SUBSCRIPTION replica");
@@ -177,7 +177,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
         using NotedLogs logs = new();
         instance = await StartInstanceAsync(logs);
-        Assert.Contains("for 00:01:00 ", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("for 00:01:00 ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         Assert.Equal("green", (await Of(instance).Configuration.GetAsync("color", new ReadOptions { Revision = first.Revision }))?.GetString());
         await AssertGrantsResumeAboveAsync(instance, lease.FencingToken);
     }
@@ -196,7 +196,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         using NotedLogs logs = new();
         instance = await StartInstanceAsync(logs);
         await Assert.ThrowsAsync<RevisionCompactedException>(() => Of(instance).Configuration.GetAsync("color", new ReadOptions { Revision = lost.Revision }));
-        Assert.Contains("for 1.00:00:00 ", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("for 1.00:00:00 ", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
     }
 
     private static async Task<object?> QueryAsync(NpgsqlConnection connection, string sql)
@@ -259,7 +259,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
         using NotedLogs logs = new();
         IHost instance = await StartInstanceAsync(logs, connections);
         await AssertGrantsResumeAboveAsync(instance, lostToken);
-        Assert.Contains("logical copy", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("logical copy", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await StopAsync(instance);
     }
 

@@ -31,7 +31,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
             // With a long TTL, the client reconnects only after a real connection loss, not after a delay on a slow
             // machine.
-            builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+            builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
             IHost next = await StartAsync(builder);
             running.Add((next, new Worker(Of(next))));
             if (i < Instances)
@@ -68,7 +68,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
         {
             while (!_stopping.IsCancellationRequested)
             {
-                await using LockHandle held = await client.Locks.AcquireAsync("orders", Patience);
+                await using LockHandle held = await client.Locks.AcquireAsync("orders", WaitTimeout);
                 await client.Configuration.PutAsync("a", $"{held.FencingToken}");
             }
         }
@@ -105,7 +105,8 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
                 if (eventId.Id == Connected && category == "Coordinator.Client")
                     Interlocked.Increment(ref warnings._connections);
                 if (logLevel > LogLevel.Information && !OfSlowMachines.Contains(eventId.Id))
-                    warnings.All.Enqueue($"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
+                    warnings.All.Enqueue(
+                        $"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
             }
         }
     }

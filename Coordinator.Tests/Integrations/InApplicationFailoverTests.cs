@@ -21,7 +21,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     /// <summary>
     /// A timeout that is longer than the one-minute grace period after data loss, during which no locks are granted.
     /// </summary>
-    private static readonly TimeSpan LongPatience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromMinutes(5);
 
     private int _folders;
 
@@ -35,22 +35,22 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         await PutAsync(instance, "kept");
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
             await RowsPutBack.KeepAsync(connection, "before");
-        LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
+        LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
         await PutAsync(instance, "lost");
 
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
             await RowsPutBack.PutBackAsync(connection, "before");
 
-        Assert.Contains("was rolled back", await logs.FirstAsync(Renewed).WaitAsync(Patience), StringComparison.Ordinal);
-        await Task.Delay(Patience, held.LostToken).ConfigureAwait(
+        Assert.Contains("was rolled back", await logs.FirstAsync(Renewed).WaitAsync(WaitTimeout), StringComparison.Ordinal);
+        await Task.Delay(WaitTimeout, held.LostToken).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         Assert.True(held.LostToken.IsCancellationRequested);
         Assert.Equal("kept", (await Of(instance).Configuration.GetAsync("a"))?.GetString());
-        CoordinatorException refusal = await Assert.ThrowsAsync<CoordinatorException>(() => Of(instance).Locks.TryAcquireAsync("orders/42"));
-        Assert.Equal(ErrorCode.GrantsHeldBack, refusal.Code);
+        CoordinatorException rejection = await Assert.ThrowsAsync<CoordinatorException>(() => Of(instance).Locks.TryAcquireAsync("orders/42"));
+        Assert.Equal(ErrorCode.GrantsHeldBack, rejection.Code);
         await SilosInMemory.ExecuteAsync(
             instance.Services.GetRequiredService<InstanceSilo>().Running!.Groups[0], new Command { EndHoldBack = new EndHoldBack() });
-        await using LockHandle next = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle next = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
     }
 
@@ -67,7 +67,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost leads = await StartAsync(through, logs), holds = await StartAsync(through, logs);
         await PutAsync(leads, "kept");
         await standby.LagAsync();
-        LockHandle held = await Of(holds).Locks.AcquireAsync("orders/42", Patience);
+        LockHandle held = await Of(holds).Locks.AcquireAsync("orders/42", WaitTimeout);
         await PutAsync(holds, "lost");
 
         await Server.KillAsync();
@@ -78,7 +78,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         await using PostgresProxy again = new(standby.SocketPath, address.Port);
 
         IHost late = await StartAsync(through, logs);
-        await using LockHandle next = await Of(late).Locks.AcquireAsync("orders/42", LongPatience);
+        await using LockHandle next = await Of(late).Locks.AcquireAsync("orders/42", LongTimeout);
         Assert.True(held.LostToken.IsCancellationRequested);
         Assert.True(next.FencingToken > held.FencingToken);
         Assert.True(logs.FirstAsync(Renewed).IsCompleted);
@@ -101,7 +101,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = address.Port }.ConnectionString;
         using NotedLogs logs = new();
         IHost instance = await StartAsync(through, logs, connections);
-        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
 
         // A graceful stop sends all WAL to the standby first.
         await Server.StopAsync();
@@ -115,7 +115,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         Assert.Null(await Of(other).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(instance);
         // The instance that takes over the Raft log from the stopped one must also conclude that no write was lost.
-        await using LockHandle next = await Of(other).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle next = await Of(other).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.False(logs.FirstAsync(Renewed).IsCompleted);
         await StopAsync(other);
     }
@@ -124,7 +124,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     {
         HostApplicationBuilder builder = Builder(connectionString, Path.Combine(Folder, $"{++_folders}"));
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         builder.Logging.AddProvider(logs);
         return StartAsync(builder);
     }

@@ -50,7 +50,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
         IHost withoutKey = await StartAsync(builder);
         InstanceSilo silo = withoutKey.Services.GetRequiredService<InstanceSilo>();
 
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (silo.Running?.FindOtherSecretKey([]) is null)
             await Task.Delay(20, timeout.Token);
 
@@ -66,7 +66,7 @@ public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : 
         builder.Configuration.AddCoordinator("app/");
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop").Validate(shop => shop.Items <= 10, "At most 10 items.");
         CoordinatorConfiguration configuration = Of(await StartAsync(builder)).Configuration;
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while ((await configuration.FindInstancesAsync("app", cancellationToken: timeout.Token)).Count == 0)
             await Task.Delay(20, timeout.Token);
 

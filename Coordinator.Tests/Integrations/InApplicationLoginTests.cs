@@ -30,7 +30,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         await ExecuteAsync($"DROP ROLE IF EXISTS renewed; CREATE ROLE renewed LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO renewed");
         string password = "first";
         NpgsqlDataSourceBuilder source = new(new NpgsqlConnectionStringBuilder(ConnectionString) { Username = "renewed", Password = null }.ConnectionString);
-        source.UsePeriodicPasswordProvider((_, _) => ValueTask.FromResult(Volatile.Read(ref password)), TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
+        source.UsePeriodicPasswordProvider((_, _) => ValueTask.FromResult(Volatile.Read(ref password)),
+            TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
         await using NpgsqlDataSource renewed = source.Build();
         HostApplicationBuilder builder = Empty();
         builder.AddCoordinator(renewed, options => options.DataFolder = Folder);
@@ -75,7 +76,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
 
         // Start a second instance that does not use ThroughDatabase. This makes the first instance restart its silo.
         await StartAsync(With("second"));
-        await logs.FirstAsync(4500).WaitAsync(Patience);
+        await logs.FirstAsync(4500).WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -87,9 +88,9 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         using NotedLogs logs = new();
         builder.Logging.AddProvider(logs);
         Task starting = Add(builder).StartAsync();
-        string script = (await logs.FirstAsync(4501).WaitAsync(Patience)).Split("administrator to run: ")[1];
+        string script = (await logs.FirstAsync(4501).WaitAsync(WaitTimeout)).Split("administrator to run: ")[1];
         await ExecuteAsync(script);
-        await logs.FirstAsync(4500).WaitAsync(Patience);
+        await logs.FirstAsync(4500).WaitAsync(WaitTimeout);
         await starting;
     }
 
@@ -107,7 +108,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         await PutAsync(first, "1");
         await StopAsync(first);
         IHost next = await StartAsync(managed);
-        await using LockHandle held = await Of(next).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle held = await Of(next).Locks.AcquireAsync("orders/42", WaitTimeout);
     }
 
     [Fact]

@@ -21,9 +21,9 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     /// The maximum time that an instance may take to stop. It is below the host's shutdown timeout and far above the
     /// normal shutdown time.
     /// </summary>
-    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MaxStop = TimeSpan.FromSeconds(20);
 
-    private static readonly TimeSpan HealthPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan HealthTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task A_database_outage_is_logged_by_every_instance_and_does_not_block_shutdown()
@@ -37,18 +37,18 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
 
         await database.DisposeAsync();
         foreach (NotedLogs logs in (NotedLogs[])[first, second])
-            Assert.Contains($":{database.Port}", await logs.FirstAsync(DatabaseAway).WaitAsync(Patience), StringComparison.Ordinal);
+            Assert.Contains($":{database.Port}", await logs.FirstAsync(DatabaseAway).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         long asked = Stopwatch.GetTimestamp();
         HealthReport health = await stays.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(check => check.Tags.Contains("ready"));
         Assert.Equal(HealthStatus.Unhealthy, health.Status);
         // The health check must fail immediately instead of waiting for a response from the cluster.
-        Assert.True(Stopwatch.GetElapsedTime(asked) < HealthPatience);
-        await StopAsync(stops).WaitAsync(StopMax);
+        Assert.True(Stopwatch.GetElapsedTime(asked) < HealthTimeout);
+        await StopAsync(stops).WaitAsync(MaxStop);
         Assert.True(first.FirstAsync(StopsWithout).IsCompletedSuccessfully);
 
         Assert.False(second.FirstAsync(ServesAgain).IsCompleted);
         await using PostgresProxy back = new(Server.SocketPath, database.Port);
-        await second.FirstAsync(ServesAgain).WaitAsync(Patience);
+        await second.FirstAsync(ServesAgain).WaitAsync(WaitTimeout);
         await StopAsync(stays);
     }
 
@@ -56,9 +56,9 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     public async Task Connections_terminated_by_the_server_are_reopened_and_locks_stay_held()
     {
         HostApplicationBuilder builder = Builder();
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         IHost instance = await StartAsync(builder);
-        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
         for (int i = 0; i < 3; i++)
         {
             await ExecuteAsync(
@@ -73,13 +73,14 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     public async Task Silently_dropped_connections_are_detected_and_reopened()
     {
         await using PostgresProxy database = new(Server.SocketPath);
-        HostApplicationBuilder builder = Builder(new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString);
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+        HostApplicationBuilder builder =
+            Builder(new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         IHost instance = await StartAsync(builder);
-        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle held = await Of(instance).Locks.AcquireAsync("orders/42", WaitTimeout);
 
         database.HoldRequests();
-        database.HoldAnswers();
+        database.HoldResponses();
 
         await PutAsync(instance, "after");
         Assert.False(held.LostToken.IsCancellationRequested);
@@ -90,7 +91,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     {
         HostApplicationBuilder builder = Builder(connectionString);
         builder.Logging.AddProvider(logs);
-        builder.Services.AddHealthChecks().AddCoordinator(options => options.Timeout = HealthPatience);
+        builder.Services.AddHealthChecks().AddCoordinator(options => options.Timeout = HealthTimeout);
         return StartAsync(builder);
     }
 }

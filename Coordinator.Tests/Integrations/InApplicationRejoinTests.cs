@@ -83,7 +83,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
 
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using NpgsqlCommand active = new("SELECT count(*) FROM coordinator_orleans.member WHERE status = 3", connection);
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (await active.ExecuteScalarAsync(timeout.Token) is not 3L)
             await Task.Delay(20, timeout.Token);
         foreach (IHost instance in (IHost[])[first, second, third])
@@ -99,10 +99,10 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
         builder.Services.Configure<InstanceOptions>(options => options.Port = port);
         Task<IHost> starting = StartAsync(builder);
 
-        await logs.FirstAsync(Unavailable).WaitAsync(Patience);
+        await logs.FirstAsync(Unavailable).WaitAsync(WaitTimeout);
         await removeCause();
 
-        await logs.FirstAsync(Joined).WaitAsync(Patience);
+        await logs.FirstAsync(Joined).WaitAsync(WaitTimeout);
         await PutAsync(await starting, "1");
     }
 }

@@ -57,17 +57,17 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         Builder().Configuration.AddCoordinator("app/", options => options.CopyFile = copy);
 
         string gone = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = FreePort.Find() }.ConnectionString;
-        using CancellationTokenSource patience = new(Patience);
-        InvalidOperationException refusal;
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        InvalidOperationException rejection;
         // On a busy machine, the timeout can expire before the client has reported the cause.
         do
         {
-            refusal = Assert.Throws<InvalidOperationException>(
+            rejection = Assert.Throws<InvalidOperationException>(
                 () => Builder(gone).Configuration.AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromSeconds(1)));
         }
-        while (!refusal.Message.Contains("127.0.0.1", StringComparison.Ordinal) && !patience.IsCancellationRequested);
-        Assert.Contains("the application's database", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("127.0.0.1", refusal.Message, StringComparison.Ordinal);
+        while (!rejection.Message.Contains("127.0.0.1", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        Assert.Contains("the application's database", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains("127.0.0.1", rejection.Message, StringComparison.Ordinal);
         HostApplicationBuilder copied = Builder(gone);
         copied.Configuration.AddCoordinator("app/", options => (options.CopyFile, options.StartTimeout) = (copy, TimeSpan.FromMilliseconds(100)));
         Assert.Equal("EUR", copied.Configuration["Shop:Currency"]);
@@ -88,8 +88,8 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
 
     private static async Task BecomesAsync(IHost instance, string currency)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (instance.Services.GetRequiredService<IConfiguration>()["Shop:Currency"] != currency)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 }

@@ -16,7 +16,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public abstract class InApplicationTest(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("instances-");
     private readonly List<IHost> _instances = [];
@@ -38,7 +38,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
         await server.DropDatabaseAsync(Database);
         // Retry the deletion. An instance may have stopped without waiting for its silo, and that silo may still write
         // files to the folder.
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (true)
         {
             try
@@ -46,7 +46,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
                 _folder.Delete(recursive: true);
                 return;
             }
-            catch (IOException) when (!patience.IsCancellationRequested)
+            catch (IOException) when (!timeout.IsCancellationRequested)
             {
                 await Task.Delay(20);
             }
@@ -58,15 +58,15 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
     /// <summary>Writes a value, retrying for as long as the instance's silo is being replaced.</summary>
     protected static async Task PutAsync(IHost instance, string value)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (true)
         {
             try
             {
-                await Of(instance).Configuration.PutAsync("a", value, cancellationToken: patience.Token);
+                await Of(instance).Configuration.PutAsync("a", value, cancellationToken: timeout.Token);
                 return;
             }
-            catch (CoordinatorException) when (!patience.IsCancellationRequested)
+            catch (CoordinatorException) when (!timeout.IsCancellationRequested)
             {
             }
         }
@@ -109,7 +109,7 @@ public abstract class InApplicationTest(PostgresServer server) : IClassFixture<P
     protected static HostApplicationBuilder Empty()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = Patience);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.RequestTimeout = WaitTimeout);
         return builder;
     }
 

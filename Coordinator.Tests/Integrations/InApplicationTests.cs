@@ -23,12 +23,12 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     public async Task A_lock_excludes_other_instances_and_is_released_when_its_instance_stops()
     {
         IHost first = await StartAsync(), second = await StartAsync();
-        LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", Patience);
+        LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", WaitTimeout);
         await Of(second).Configuration.PutAsync("shop/currency", "EUR");
         Assert.Equal("EUR", (await Of(first).Configuration.GetAsync("shop/currency"))?.GetString());
         Assert.Null(await Of(second).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(first);
-        await using LockHandle next = await Of(second).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle next = await Of(second).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
     }
 
@@ -41,7 +41,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         builder.Services.AddSingleton(migrated).AddStartupTask<Migration>("shop/migrate");
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", Server.ConnectionString(fresh))]);
         builder.AddCoordinator("shop", options => options.DataFolder = Folder);
-        IHost instance = await StartAsync(builder).WaitAsync(Patience);
+        IHost instance = await StartAsync(builder).WaitAsync(WaitTimeout);
         Assert.True(migrated.Task.IsCompletedSuccessfully);
         await StopAsync(instance);
         await Server.DropDatabaseAsync(fresh);
@@ -78,7 +78,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         IPEndPoint place = (IPEndPoint)listener.LocalEndpoint;
         async Task<bool> AskAsync()
         {
-            Task<bool> asking = one.AnswersAsync(place, CancellationToken.None);
+            Task<bool> asking = one.IsRespondingAsync(place, CancellationToken.None);
             using TcpClient accepted = await listener.AcceptTcpClientAsync();
             await using SslStream tls = new(accepted.GetStream());
             await tls.AuthenticateAsServerAsync(other.Own);
@@ -93,7 +93,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         await ExecuteAsync("INSERT INTO coordinator_orleans.instance_key TABLE kept");
         Assert.True(await AskAsync());
         listener.Stop();
-        Assert.False(await one.AnswersAsync(place, CancellationToken.None));
+        Assert.False(await one.IsRespondingAsync(place, CancellationToken.None));
     }
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.AddCoordinator("shop");
         using IHost host = builder.Build();
-        OptionsValidationException refusal = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
-        Assert.Contains("ConnectionStrings__shop", refusal.Message, StringComparison.Ordinal);
+        OptionsValidationException rejection = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
+        Assert.Contains("ConnectionStrings__shop", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         builder.Logging.AddProvider(logs);
         IHost here = Add(builder);
         Task starting = here.StartAsync();
-        Assert.Contains("previously contained cluster", await logs.FirstAsync(4501).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("previously contained cluster", await logs.FirstAsync(4501).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await starting;
     }
 
@@ -169,14 +169,15 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         using (IHost host = builder.Build())
             await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync());
         string silo = Path.Combine(Folder, "silos", "2");
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (File.Exists(Path.Combine(silo, "silo.pid")))
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 
     private sealed class Failing : IHostedService
     {
-        public Task StartAsync(CancellationToken cancellationToken) => throw new InvalidOperationException("Simulated startup failure, such as a port that is in use.");
+        public Task StartAsync(CancellationToken cancellationToken) =>
+            throw new InvalidOperationException("Simulated startup failure, such as a port that is in use.");
 
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }

@@ -16,22 +16,22 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : InApplicationTest(server)
 {
-    private const int TakesPartThroughDatabase = 4507;
+    private const int InstanceJoinedThroughDatabase = 4507;
 
     [Fact]
     public async Task One_instance_with_ThroughDatabase_switches_all_instances_to_that_mode_without_losing_a_lock()
     {
         using NotedLogs first = new(), second = new();
         IHost holds = await StartAsync(first, InstanceConnections.Direct);
-        await using LockHandle held = await Of(holds).Locks.AcquireAsync("orders", Patience);
-        Assert.False(first.FirstAsync(TakesPartThroughDatabase).IsCompleted);
+        await using LockHandle held = await Of(holds).Locks.AcquireAsync("orders", WaitTimeout);
+        Assert.False(first.FirstAsync(InstanceJoinedThroughDatabase).IsCompleted);
 
         IHost wants = await StartAsync(second, InstanceConnections.ThroughDatabase);
-        await Task.WhenAll(first.FirstAsync(TakesPartThroughDatabase), second.FirstAsync(TakesPartThroughDatabase)).WaitAsync(Patience);
+        await Task.WhenAll(first.FirstAsync(InstanceJoinedThroughDatabase), second.FirstAsync(InstanceJoinedThroughDatabase)).WaitAsync(WaitTimeout);
         Assert.Null(await Of(wants).Locks.TryAcquireAsync("orders"));
         Assert.False(held.LostToken.IsCancellationRequested);
         await held.DisposeAsync();
-        await using LockHandle next = await Of(wants).Locks.AcquireAsync("orders", Patience);
+        await using LockHandle next = await Of(wants).Locks.AcquireAsync("orders", WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
     }
 
@@ -40,14 +40,14 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
-        IHost keeper = await StartAsync(null, InstanceConnections.ThroughDatabase, through);
+        IHost primary = await StartAsync(null, InstanceConnections.ThroughDatabase, through);
         IHost holds = await StartAsync(null, InstanceConnections.ThroughDatabase), wants = await StartAsync(null, InstanceConnections.ThroughDatabase);
-        ConfigRevision put = await Of(keeper).Configuration.PutAsync("a", "1");
-        await using LockHandle held = await Of(holds).Locks.AcquireAsync("orders", Patience);
-        Task<LockHandle> waits = Of(wants).Locks.AcquireAsync("orders", Patience);
-        using CancellationTokenSource patience = new(Patience);
-        Task<ConfigUpdate> changed = Of(wants).Configuration.WatchAsync("a", new WatchOptions { FromRevision = put.Revision + 1 }, patience.Token)
-            .FirstAsync(patience.Token).AsTask();
+        ConfigRevision put = await Of(primary).Configuration.PutAsync("a", "1");
+        await using LockHandle held = await Of(holds).Locks.AcquireAsync("orders", WaitTimeout);
+        Task<LockHandle> waits = Of(wants).Locks.AcquireAsync("orders", WaitTimeout);
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        Task<ConfigUpdate> changed = Of(wants).Configuration.WatchAsync("a", new WatchOptions { FromRevision = put.Revision + 1 }, timeout.Token)
+            .FirstAsync(timeout.Token).AsTask();
 
         // Cut the primary instance off from the database. To the other instances, this looks as if its process was
         // killed.
@@ -57,24 +57,25 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         Assert.False(held.LostToken.IsCancellationRequested);
         Assert.False(waits.IsCompleted);
         await held.DisposeAsync();
-        await using LockHandle next = await waits.WaitAsync(Patience);
+        await using LockHandle next = await waits.WaitAsync(WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
 
         await using PostgresProxy back = new(Server.SocketPath, database.Port);
-        await PutAsync(keeper, "3");
+        await PutAsync(primary, "3");
         Assert.Equal("3", (await Of(wants).Configuration.GetAsync("a"))?.GetString());
-        await StopAsync(keeper);
+        await StopAsync(primary);
     }
 
     [Fact]
     public async Task Broken_database_connections_lose_no_lock()
     {
-        IHost keeper = await StartAsync(null, InstanceConnections.ThroughDatabase), other = await StartAsync(null, InstanceConnections.ThroughDatabase);
-        await using LockHandle first = await Of(keeper).Locks.AcquireAsync("first", Patience), second = await Of(other).Locks.AcquireAsync("second", Patience);
+        IHost primary = await StartAsync(null, InstanceConnections.ThroughDatabase), other = await StartAsync(null, InstanceConnections.ThroughDatabase);
+        await using LockHandle first = await Of(primary).Locks.AcquireAsync("first", WaitTimeout),
+            second = await Of(other).Locks.AcquireAsync("second", WaitTimeout);
         await ExecuteAsync("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()");
-        await PutAsync(keeper, "1");
+        await PutAsync(primary, "1");
         await PutAsync(other, "2");
-        Assert.Null(await Of(keeper).Locks.TryAcquireAsync("second"));
+        Assert.Null(await Of(primary).Locks.TryAcquireAsync("second"));
         Assert.Null(await Of(other).Locks.TryAcquireAsync("first"));
         Assert.False(first.LostToken.IsCancellationRequested || second.LostToken.IsCancellationRequested);
     }
@@ -84,8 +85,9 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
-        IHost keeper = await StartAsync(null, InstanceConnections.ThroughDatabase, through), other = await StartAsync(null, InstanceConnections.ThroughDatabase);
-        await using LockHandle held = await Of(other).Locks.AcquireAsync("orders", Patience);
+        IHost primary = await StartAsync(null, InstanceConnections.ThroughDatabase, through),
+            other = await StartAsync(null, InstanceConnections.ThroughDatabase);
+        await using LockHandle held = await Of(other).Locks.AcquireAsync("orders", WaitTimeout);
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using NpgsqlCommand name = new("SELECT name FROM coordinator_orleans.instance_keeper", connection);
         object? before = await name.ExecuteScalarAsync();
@@ -99,17 +101,17 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
         await PutAsync(other, "1");
         Assert.Equal(before, await name.ExecuteScalarAsync());
         Assert.False(held.LostToken.IsCancellationRequested);
-        await StopAsync(keeper);
+        await StopAsync(primary);
     }
 
     [Fact]
     public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back_to_direct_connections()
     {
         IHost first = await StartAsync(null, InstanceConnections.ThroughDatabase), second = await StartAsync(null, InstanceConnections.ThroughDatabase);
-        await using LockHandle held = await Of(second).Locks.AcquireAsync("orders", Patience);
+        await using LockHandle held = await Of(second).Locks.AcquireAsync("orders", WaitTimeout);
         using NotedLogs logs = new();
         IHost third = await StartAsync(logs, InstanceConnections.Direct);
-        Assert.False(logs.FirstAsync(TakesPartThroughDatabase).IsCompleted);
+        Assert.False(logs.FirstAsync(InstanceJoinedThroughDatabase).IsCompleted);
         await PutAsync(first, "1");
         Assert.Equal("1", (await Of(third).Configuration.GetAsync("a"))?.GetString());
         Assert.Null(await Of(third).Locks.TryAcquireAsync("orders"));
@@ -124,7 +126,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         TaskCompletionSource<MessageSocket> accepted = new();
         await using MessageTable here = await MessageTable.OpenAsync(database, accepted.SetResult, CancellationToken.None);
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         Guid conversation = Guid.NewGuid();
         byte[] buffer = new byte[8];
         for (int i = 1; i <= 3; i++)
@@ -135,10 +137,10 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
                 SELECT '{here.Address}', '{conversation}', number, '{Guid.NewGuid()}', decode(lpad(number::text, 2, '0'), 'hex')
                 FROM unnest(ARRAY[{2 * i}, {(2 * i) - 1}]) AS one (number)
                 """);
-            MessageSocket socket = await accepted.Task.WaitAsync(patience.Token);
+            MessageSocket socket = await accepted.Task.WaitAsync(timeout.Token);
             foreach (int number in (int[])[(2 * i) - 1, 2 * i])
             {
-                Assert.Equal(1, (await socket.ReceiveAsync(buffer, patience.Token)).Count);
+                Assert.Equal(1, (await socket.ReceiveAsync(buffer, timeout.Token)).Count);
                 Assert.Equal(number, buffer[0]);
             }
         }
@@ -152,12 +154,12 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
             await OrleansTables.InstallAsync(tables, CancellationToken.None);
         await using MessageTable here = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
         await using MessageTable paused = await MessageTable.OpenAsync(database, _ => { }, CancellationToken.None);
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         MessageSocket socket = paused.Connect(here.Address);
         // Send messages 7 and 8 without the earlier ones. To the receiver, this looks like a conversation that ended
         // long ago.
-        await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(patience.Token);
-        Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(new byte[8], patience.Token)).MessageType);
+        await Task.WhenAll(paused.Post(socket, 7, [1]), paused.Post(socket, 8, [1])).WaitAsync(timeout.Token);
+        Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(new byte[8], timeout.Token)).MessageType);
         Assert.Equal(WebSocketState.CloseReceived, socket.State);
     }
 
@@ -168,7 +170,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
             builder.Logging.AddProvider(logs);
         builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
         // With a long TTL, only a real failure can lose a lock, not a slow machine.
-        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+        builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
         return StartAsync(builder);
     }
 }

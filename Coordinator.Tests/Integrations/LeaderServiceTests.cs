@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>Tests leader services on several hosts that act as the instances of an application.</summary>
 public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     // The session TTL is so long that no session expires during a test. A leader change therefore proves that
     // leadership was released explicitly.
@@ -36,7 +36,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         Assert.True(led.Ended.Task.IsCompleted);
         Assert.True(next.Token > led.Token);
         othersStop.SetResult();
-        await stopping.WaitAsync(Patience);
+        await stopping.WaitAsync(WaitTimeout);
         await other.StopAsync();
     }
 
@@ -53,7 +53,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         while ((await group.Client.Elections.DescribeAsync("fault"))!.Waiters.Count == 0)
             await Task.Yield();
 
-        first.Work = WorkerScript.UntilToldAsync;
+        first.Work = WorkerScript.UntilReportedAsync;
         fault.SetException(new InvalidOperationException("no disk"));
         Term next = await second.NextAsync();
         await other.StopAsync();
@@ -75,14 +75,14 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         {
             // A background thread cancels the old leader's token and may be late, so wait for the cancellation.
             // HostedClientTests checks the exact order on virtual time.
-            Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(Patience),
+            Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(WaitTimeout),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
         using IHost one = await StartAsync("cut", cutOff, address: ServedGroup.AddressOf(relay), ttl: ttl);
         led = await cutOff.NextAsync();
         using IHost other = await StartAsync("cut", second, ttl: ttl);
 
-        relay.GoSilent();
+        relay.StopResponding();
         Term next = await second.NextAsync();
 
         Assert.False(wasValid);
@@ -96,7 +96,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         relay.Speak();
         await other.StopAsync();
         Assert.True((await cutOff.NextAsync()).Token > next.Token);
-        cutOff.Work = WorkerScript.UntilToldAsync;
+        cutOff.Work = WorkerScript.UntilReportedAsync;
         await one.StopAsync();
     }
 
@@ -114,8 +114,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         Assert.False(third.IsCompleted);
 
         LeaderService<TestWorker> seen = hosts[0].Services.GetRequiredService<LeaderService<TestWorker>>();
-        using CancellationTokenSource patience = new(Patience);
-        await foreach (IReadOnlyList<Leader> leaders in seen.ObserveAsync(patience.Token))
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        await foreach (IReadOnlyList<Leader> leaders in seen.ObserveAsync(timeout.Token))
         {
             if (leaders.Count == 2)
                 break;
@@ -138,19 +138,19 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         using IHost one = await StartAsync("seen", first, options: options => options.Value = "one");
         await first.NextAsync();
         using IHost other = await StartAsync("seen", second, options: options => options.Value = "two");
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while ((await group.Client.Elections.DescribeAsync("seen"))!.Waiters.Count == 0)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
         LeaderService<TestWorker> leaders = other.Services.GetRequiredService<LeaderService<TestWorker>>();
         List<string> seen = [];
 
-        await foreach (IReadOnlyList<Leader> now in leaders.ObserveAsync(patience.Token))
+        await foreach (IReadOnlyList<Leader> now in leaders.ObserveAsync(timeout.Token))
         {
             seen.AddRange(now.Select(leader => leader.Value));
             if (seen is ["one"])
             {
                 Assert.False(leaders.IsLeading);
-                await one.StopAsync(patience.Token);
+                await one.StopAsync(timeout.Token);
             }
             if (seen.Contains("two"))
                 break;
@@ -212,14 +212,14 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         Assert.True(await group.Client.Elections.RequestReleaseAsync("ignored", "maintenance"));
         HealthReport report;
         do
-            report = await health.CheckHealthAsync().WaitAsync(Patience);
+            report = await health.CheckHealthAsync().WaitAsync(WaitTimeout);
         while (report.Status == HealthStatus.Healthy);
 
-        Assert.True(led.Stopping.WaitHandle.WaitOne(Patience));
+        Assert.True(led.Stopping.WaitHandle.WaitOne(WaitTimeout));
         KeyValuePair<string, HealthReportEntry> failed = Assert.Single(report.Entries, entry => entry.Value.Status != HealthStatus.Healthy);
         Assert.Equal("coordinator-live", failed.Key);
         Assert.Contains("\"ignored\"", failed.Value.Description, StringComparison.Ordinal);
-        script.Work = WorkerScript.UntilToldAsync;
+        script.Work = WorkerScript.UntilReportedAsync;
         ignoring.SetResult();
         Assert.True((await script.NextAsync()).Token > led.Token);
         Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
@@ -239,7 +239,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
             options: options => options.Leaders = leaders);
         Term led = await script.NextAsync();
 
-        await host.StopAsync().WaitAsync(Patience);
+        await host.StopAsync().WaitAsync(WaitTimeout);
         host.Dispose();
 
         Assert.False(led.Ended.Task.IsCompleted);
@@ -268,20 +268,20 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     [Fact]
     public async Task A_stopping_host_cancels_all_its_leader_services_concurrently()
     {
-        using CountdownEvent told = new(2);
+        using CountdownEvent reported = new(2);
         WorkerScript script = new(async (leadership, stopping) =>
         {
-            await Task.WhenAny(WorkerScript.UntilToldAsync(leadership, stopping));
-            told.Signal();
-            while (!told.IsSet)
+            await Task.WhenAny(WorkerScript.UntilReportedAsync(leadership, stopping));
+            reported.Signal();
+            while (!reported.IsSet)
                 await Task.Delay(10, CancellationToken.None);
         });
         using IHost host = await StartAsync("told/1", script, services => services.AddLeaderService<TestWorker>("told/2"));
         Term[] terms = [await script.NextAsync(), await script.NextAsync()];
 
-        await host.StopAsync().WaitAsync(Patience);
+        await host.StopAsync().WaitAsync(WaitTimeout);
 
-        Assert.True(told.IsSet);
+        Assert.True(reported.IsSet);
         Assert.All(terms, term => Assert.True(term.Ended.Task.IsCompletedSuccessfully));
     }
 
@@ -290,15 +290,15 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     [InlineData(true)]
     public async Task A_leader_service_that_blocks_in_its_cancellation_callback_does_not_delay_other_leader_services(bool isApplicationStopped)
     {
-        using CountdownEvent told = new(2);
+        using CountdownEvent reported = new(2);
         ConcurrentQueue<bool> together = [];
         WorkerScript script = new(async (_, stopping) =>
         {
             TaskCompletionSource ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
             using CancellationTokenRegistration blocks = stopping.Register(() =>
             {
-                told.Signal();
-                together.Enqueue(told.Wait(Patience / 4));
+                reported.Signal();
+                together.Enqueue(reported.Wait(WaitTimeout / 4));
                 ended.SetResult();
             });
             await ended.Task;
@@ -309,7 +309,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
 
         if (isApplicationStopped)
             host.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
-        await host.StopAsync().WaitAsync(Patience);
+        await host.StopAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal([true, true], together);
     }
@@ -322,7 +322,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         WorkerScript script = new(async (leadership, stopping) =>
         {
             Exception form = forms.Dequeue();
-            await Task.WhenAny(WorkerScript.UntilToldAsync(leadership, stopping));
+            await Task.WhenAny(WorkerScript.UntilReportedAsync(leadership, stopping));
             throw form;
         });
         using IHost host = await StartAsync("orderly", script, services => services.AddSingleton<ILoggerFactory>(log));
@@ -330,7 +330,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         Assert.True(await group.Client.Elections.RequestReleaseAsync("orderly", "maintenance"));
         await first.EndedAsync();
         Term second = await script.NextAsync();
-        await host.StopAsync().WaitAsync(Patience);
+        await host.StopAsync().WaitAsync(WaitTimeout);
 
         Assert.True(second.Ended.Task.IsCompleted);
         Assert.DoesNotContain(log.Lines, line => line.Level >= LogLevel.Warning);
@@ -340,12 +340,12 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     public async Task Observing_the_leaders_continues_after_a_transient_error()
     {
         ServiceCollection services = new();
-        services.AddSingleton<CoordinatorClient>(new ClientOf(new SemaphoresRefusedOnce()));
+        services.AddSingleton<CoordinatorClient>(new ClientOf(new SemaphoresRejectedOnce()));
         services.AddLeaderService<TestWorker>("refused", options => options.Leaders = 2);
         await using ServiceProvider provider = services.BuildServiceProvider();
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
 
-        await foreach (IReadOnlyList<Leader> leaders in provider.GetRequiredService<LeaderService<TestWorker>>().ObserveAsync(patience.Token))
+        await foreach (IReadOnlyList<Leader> leaders in provider.GetRequiredService<LeaderService<TestWorker>>().ObserveAsync(timeout.Token))
         {
             Assert.Empty(leaders);
             break;
@@ -357,7 +357,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         public override CoordinatorSemaphores Semaphores => semaphores;
     }
 
-    private sealed class SemaphoresRefusedOnce : CoordinatorSemaphores
+    private sealed class SemaphoresRejectedOnce : CoordinatorSemaphores
     {
         private int _asked;
 
@@ -378,7 +378,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     private readonly TaskCompletionSource _ignoring = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private Task IgnoreItsTokenAsync(HoldingHandle leadership, CancellationToken stopping) =>
-        _ignoring.Task.IsCompleted ? WorkerScript.UntilToldAsync(leadership, stopping) : _ignoring.Task;
+        _ignoring.Task.IsCompleted ? WorkerScript.UntilReportedAsync(leadership, stopping) : _ignoring.Task;
 
     private async Task<IHost> StartAsync(
         string name, WorkerScript script, Action<IServiceCollection>? configure = null, string? address = null,

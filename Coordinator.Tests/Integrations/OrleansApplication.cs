@@ -80,7 +80,7 @@ internal sealed class OrleansApplication : IAsyncDisposable
     private static async Task<OrleansApplication> StartAsync(HostApplicationBuilder builder)
     {
         IHost host = builder.Build();
-        await host.StartAsync().WaitAsync(ServedGroup.Patience);
+        await host.StartAsync().WaitAsync(ServedGroup.WaitTimeout);
         return new OrleansApplication(host);
     }
 

@@ -7,27 +7,27 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>Tests real application silos that share nothing but a Coordinator cluster.</summary>
 public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     [Fact]
     public async Task Silos_and_clients_find_each_other_and_the_grains_of_a_dead_silo_move_to_another_silo()
     {
         await using OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "shop");
         SiloAddress dead = first.Address;
-        Assert.Equal(dead, await first.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(Patience));
+        Assert.Equal(dead, await first.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(WaitTimeout));
         await using OrleansApplication second = await OrleansApplication.StartSiloAsync(group.Address, "shop");
         await using OrleansApplication client = await OrleansApplication.StartClientAsync(group.Address, "shop");
         IWhereaboutsGrain grain = client.Grains.GetGrain<IWhereaboutsGrain>("a");
-        Assert.Equal(dead, await grain.WhereAsync().WaitAsync(Patience));
-        Assert.True(await grain.LockAsync("shop/till").WaitAsync(Patience) > 0);
+        Assert.Equal(dead, await grain.WhereAsync().WaitAsync(WaitTimeout));
+        Assert.True(await grain.LockAsync("shop/till").WaitAsync(WaitTimeout) > 0);
         Assert.Equal(1, await RegisteredAsync("shop", dead));
 
-        Assert.True(await second.Get<IClusterMembershipService>().TryKill(dead).WaitAsync(Patience));
+        Assert.True(await second.Get<IClusterMembershipService>().TryKill(dead).WaitAsync(WaitTimeout));
 
         // The dead silo keeps running in this process and still responds. Wait until the second silo sees it as dead.
         await UntilAsync(() => Task.FromResult(second.Members.GetSiloStatus(dead) == SiloStatus.Dead));
         IWhereaboutsGrain moved = second.Grains.GetGrain<IWhereaboutsGrain>("a");
-        await UntilAsync(async () => second.Address.Equals(await moved.WhereAsync().WaitAsync(Patience)));
+        await UntilAsync(async () => second.Address.Equals(await moved.WhereAsync().WaitAsync(WaitTimeout)));
         await UntilAsync(async () => await RegisteredAsync("shop", dead) == 0);
         Assert.Equal(1, await RegisteredAsync("shop", second.Address));
     }
@@ -36,13 +36,13 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     public async Task A_reminder_fires_after_all_silos_were_restarted()
     {
         await using (OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "clock"))
-            await first.Grains.GetGrain<IWhereaboutsGrain>("a").RemindAsync(TimeSpan.FromSeconds(1)).WaitAsync(Patience);
+            await first.Grains.GetGrain<IWhereaboutsGrain>("a").RemindAsync(TimeSpan.FromSeconds(1)).WaitAsync(WaitTimeout);
 
         ReminderNote note = new();
         await using OrleansApplication next =
             await OrleansApplication.StartSiloAsync(group.Address, "clock", services => services.AddSingleton(note));
 
-        Assert.Equal("again/and again", await note.Received.Task.WaitAsync(Patience));
+        Assert.Equal("again/and again", await note.Received.Task.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -51,19 +51,19 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
         await using LinkRelay relay = group.Relay();
         await using OrleansApplication first = await OrleansApplication.StartSiloAsync(ServedGroup.AddressOf(relay), "island");
         IWhereaboutsGrain grain = first.Grains.GetGrain<IWhereaboutsGrain>("a");
-        await grain.WhereAsync().WaitAsync(Patience);
+        await grain.WhereAsync().WaitAsync(WaitTimeout);
         relay.Target = null;
         relay.Cut();
 
         // While the first silo is cut off from Coordinator, a second silo joins through Coordinator's direct address.
         await using OrleansApplication second = await OrleansApplication.StartSiloAsync(group.Address, "island");
-        Assert.Equal(first.Address, await grain.WhereAsync().WaitAsync(Patience));
-        Assert.Equal(first.Address, await second.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(Patience));
+        Assert.Equal(first.Address, await grain.WhereAsync().WaitAsync(WaitTimeout));
+        Assert.Equal(first.Address, await second.Grains.GetGrain<IWhereaboutsGrain>("a").WhereAsync().WaitAsync(WaitTimeout));
         Assert.Equal(SiloStatus.Active, second.Members.GetSiloStatus(first.Address));
 
         relay.Target = group.Listener;
         await UntilAsync(() => Task.FromResult(first.Members.GetSiloStatus(second.Address) == SiloStatus.Active));
-        Assert.True(await grain.LockAsync("island/boat").WaitAsync(Patience) > 0);
+        Assert.True(await grain.LockAsync("island/boat").WaitAsync(WaitTimeout) > 0);
     }
 
     /// <summary>Returns the number of grains that the directory has registered for a silo.</summary>
@@ -72,8 +72,8 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
 
     private static async Task UntilAsync(Func<Task<bool>> holds)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (!await holds())
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 }

@@ -16,7 +16,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public sealed class ServedGroup : IAsyncLifetime
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly PostgresServer _server = new();
     private SiloGroups? _silo;

@@ -74,17 +74,21 @@ public sealed class SettingsFileTests
     [InlineData("settings.json", "[1]", "settings.json cannot be parsed. Expected a JSON object")]
     [InlineData("settings.json", "{\"a\":1,\"A\":2}", "settings.json cannot be parsed. The setting \"A\" appears more than once.")]
     [InlineData("settings.json", "{\"a\": }", "settings.json cannot be parsed. '}' is an invalid start of a value (line 1, column 7).")]
-    [InlineData("settings.json", "{\r\n\"é\": 1 2}", "settings.json cannot be parsed. '2' is invalid after a value. Expected either ',', '}', or ']' (line 2, column 8).")]
+    [InlineData("settings.json", "{\r\n\"é\": 1 2}",
+        "settings.json cannot be parsed. '2' is invalid after a value. Expected either ',', '}', or ']' (line 2, column 8).")]
     [InlineData("settings.json", "{\"a//b\": 1}", "settings.json cannot be parsed. \"a//b\" is not valid as the first segment")]
     [InlineData(".env", "a=1\nb\n", ".env cannot be parsed. Expected NAME=VALUE (line 2, column 1).")]
-    [InlineData("app.ini", "; shop\n[Shop]\nCurrency=EUR", "app.ini cannot be parsed. The text looks like a section of an INI or TOML file. Save it as JSON, like appsettings.json, or in .env format (line 2, column 1).")]
+    [InlineData("app.ini", "; shop\n[Shop]\nCurrency=EUR",
+        "app.ini cannot be parsed. The text looks like a section of an INI or TOML file. "
+        + "Save it as JSON, like appsettings.json, or in .env format (line 2, column 1).")]
     [InlineData("app.yaml", "shop:\n  url: http://x/?a=b", "app.yaml cannot be parsed. The text looks like YAML.")]
     [InlineData("compose.env", "- Shop__Url=x", "compose.env cannot be parsed. The text looks like a YAML list.")]
     [InlineData("", "url: http://x/?a=b", "The text cannot be parsed. The text looks like YAML.")]
     [InlineData("web.config", "<configuration a=\"b\">", "web.config cannot be parsed. The text looks like XML.")]
     [InlineData(".env", "a=1\n\nb='x\n", ".env cannot be parsed. The value at line 3, column 3 has no closing '.")]
     [InlineData("", "a=\"x\" y", "The text cannot be parsed. Unexpected text follows the closing \" at line 1, column 5.")]
-    [InlineData(".env", "a=1\nb=\u201Cx y\u201D", ".env cannot be parsed. The value at line 2, column 3 begins with the typographic quote \u201C. Use straight quotes")]
+    [InlineData(".env", "a=1\nb=\u201Cx y\u201D",
+        ".env cannot be parsed. The value at line 2, column 3 begins with the typographic quote \u201C. Use straight quotes")]
     [InlineData(".env", "a=\"x\"; b=2", ".env cannot be parsed. Found a second assignment at line 1, column 8. Put each NAME=VALUE on its own line.")]
     [InlineData(".env", "$env:a='x';$env:b='y'", ".env cannot be parsed. Found a second assignment at line 1, column 12. Put each NAME=VALUE on its own line.")]
     [InlineData(".env", "$env:a=1; $env:b=2", ".env cannot be parsed. Found a second assignment at line 1, column 11. Put each NAME=VALUE on its own line.")]
@@ -123,7 +127,8 @@ public sealed class SettingsFileTests
 
     [Fact]
     public void A_file_in_a_legacy_code_page_is_rejected() => Assert.Contains(
-        "UTF-8 or UTF-16", Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.Latin1.GetBytes("a=é"), "x.env")).Message, StringComparison.Ordinal);
+        "UTF-8 or UTF-16", Assert.Throws<FormatException>(() => SettingsFile.Parse(Encoding.Latin1.GetBytes("a=é"), "x.env")).Message,
+        StringComparison.Ordinal);
 
     [Theory]
     [InlineData(SettingsFormat.Json)]
@@ -155,7 +160,8 @@ public sealed class SettingsFileTests
     public void A_name_that_a_shell_could_execute_cannot_be_written_as_an_environment_variable(string name)
     {
         Setting[] settings = [new(name, "1")];
-        Assert.Contains("environment variable", Assert.Throws<FormatException>(() => SettingsFile.Format(settings, SettingsFormat.Env)).Message, StringComparison.Ordinal);
+        Assert.Contains("environment variable",
+            Assert.Throws<FormatException>(() => SettingsFile.Format(settings, SettingsFormat.Env)).Message, StringComparison.Ordinal);
         Setting[] whole = [new("list", JsonSerializer.Serialize(new Dictionary<string, int> { [name] = 1 }), IsJson: true)];
         Assert.Throws<FormatException>(() => SettingsFile.Format(whole, SettingsFormat.Env));
         SettingsFile.Format(settings, SettingsFormat.Json);
@@ -172,7 +178,8 @@ public sealed class SettingsFileTests
         if (format == SettingsFormat.Json)
             builder.AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(text)));
         else
-            builder.AddInMemoryCollection(SettingsFile.Parse(Encoding.UTF8.GetBytes(text), ".env").Select(setting => KeyValuePair.Create(setting.Path, (string?)setting.Value)));
+            builder.AddInMemoryCollection(
+                SettingsFile.Parse(Encoding.UTF8.GetBytes(text), ".env").Select(setting => KeyValuePair.Create(setting.Path, (string?)setting.Value)));
         return builder.Build().AsEnumerable().ToDictionary(StringComparer.OrdinalIgnoreCase);
     }
 

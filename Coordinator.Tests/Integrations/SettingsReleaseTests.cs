@@ -19,7 +19,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("release-test-");
 
@@ -28,29 +28,29 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public Task A_rollout_rejected_by_one_instance_reaches_no_instance_and_reports_the_option_and_reason() => RefuseAsync("few", 5);
+    public Task A_rollout_rejected_by_one_instance_reaches_no_instance_and_reports_the_option_and_reason() => RejectAsync("few", 5);
 
     [Fact]
     [Trait("Category", "Long")]
-    public Task A_rollout_rejected_by_one_of_fifty_instances_reaches_no_instance() => RefuseAsync("fifty", 50);
+    public Task A_rollout_rejected_by_one_of_fifty_instances_reaches_no_instance() => RejectAsync("fifty", 50);
 
-    private async Task RefuseAsync(string prefix, int count)
+    private async Task RejectAsync(string prefix, int count)
     {
         await Stored.PutAsync($"{prefix}/Shop/Items", "5");
         ShopApplication[] applications = await Task.WhenAll(Enumerable.Range(0, count).Select(i => StartAsync(prefix, max: i == 3 ? 10 : 100)));
         try
         {
-            ReleaseRefusedException refused = await Assert.ThrowsAsync<ReleaseRefusedException>(
+            ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(
                 () => Stored.ReleaseAsync($"{prefix}/", [new("Shop:Items", "50"), new("Shop:Name", "new")]));
 
-            ReleaseRefusal refusal = Assert.Single(refused.Refusals);
-            Assert.Equal("ShopOptions: At most 10 items.", refusal.Problem);
-            Assert.Equal([applications[3].Name], refusal.Instances);
+            ReleaseRefusal rejection = Assert.Single(rejected.Refusals);
+            Assert.Equal("ShopOptions: At most 10 items.", rejection.Problem);
+            Assert.Equal([applications[3].Name], rejection.Instances);
             Assert.Null(await Stored.GetAsync($"{prefix}/Shop/Name"));
             Assert.All(applications, application => Assert.Equal((5, 0), (application.Shop.Items, application.Changes)));
 
             SettingsRelease release = await Stored.ReleaseAsync($"{prefix}/", [new("Shop:Items", "9"), new("Shop:Name", "new")]);
-            await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
+            await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
             await UntilAsync(() => Array.TrueForAll(applications, application => application.Shop is { Items: 9, Name: "new" }));
             SettingsInstances all = Assert.Single(await Stored.FindInstancesAsync(prefix));
             Assert.Equal(count, all.Count);
@@ -68,7 +68,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await Stored.PutAsync("first/Shop/Name", "old");
         await using ShopApplication canary = await StartAsync("first", "canary"), other = await StartAsync("first");
 
-        SettingsRelease release = await Stored.ReleaseAsync("first/", [new("Shop:Items", "6"), new("Shop:Name", "new"), new("Shop:City", "Bern")], first: "canary");
+        SettingsRelease release =
+            await Stored.ReleaseAsync("first/", [new("Shop:Items", "6"), new("Shop:Name", "new"), new("Shop:City", "Bern")], first: "canary");
         await UntilAsync(() => canary.Shop is { Items: 6, Name: "new" });
         Assert.Equal((5, "old", 5), (other.Shop.Items, other.Shop.Name, int.Parse((await Stored.GetAsync("first/Shop/Items"))!.GetString(), null)));
         await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("first/Shop/", [new("Items", "7")]));
@@ -79,12 +80,12 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
             // Wait until both canaries have adopted the rollout. If one stopped before that and the cluster missed its
             // shutdown notice, the rollout would be dropped.
             await UntilAsync(async () => (await Stored.FindInstancesAsync("first")).Where(same => same.Releases.Count == 1).Sum(same => same.Count) == 2);
-            await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
+            await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
         }
 
         await release.PublishAsync();
         await release.PublishAsync();
-        await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
+        await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
         await UntilAsync(() => other.Shop.Items == 6 && canary.Shop.Items == 6);
         // Once the canary had the new value, it never reverted to the old one, not even while the rollout was being
         // published.
@@ -109,7 +110,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         HostApplicationBuilder builder = Host.CreateApplicationBuilder(new HostApplicationBuilderSettings { DisableDefaults = true });
         builder.Configuration.AddConfiguration(settings);
         builder.Services.AddOptions<ShopOptions>().BindConfiguration("Shop")
-            .Validate(shop => shop.City != "Slow" || !validating.TrySetResult() || mayGoOn.Task.Wait(Patience));
+            .Validate(shop => shop.City != "Slow" || !validating.TrySetResult() || mayGoOn.Task.Wait(WaitTimeout));
         using IHost canary = builder.Build();
         try
         {
@@ -117,7 +118,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
             await UntilAsync(() => settings["Shop:Name"] == "first");
             // While the canary validates this rollout, it processes no other rollout updates.
             await Stored.ReleaseAsync("late/Shop/", [new("City", "Slow")], "canary", atOnce);
-            await validating.Task.WaitAsync(Patience);
+            await validating.Task.WaitAsync(WaitTimeout);
 
             await first.DropAsync();
             await Stored.ReleaseAsync("late/", [new("Shop:Items", "7"), new("Next", "there")], options: atOnce);
@@ -138,7 +139,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         using var ending = (IDisposable)settings;
         using ManualResetEventSlim mayGoOn = new();
         // Block the change callback, so that the provider falls behind in processing settings changes.
-        using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(Patience), null);
+        using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(WaitTimeout), null);
         await Stored.PutAsync("early/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
         await Stored.PutAsync("early/Shop/City", "Bern");
@@ -160,7 +161,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         SettingsRelease first = await Stored.ReleaseAsync("behind/", [new("Shop:Items", "6")], "canary", atOnce);
         await UntilAsync(() => settings["Shop:Items"] == "6");
         using ManualResetEventSlim mayGoOn = new();
-        using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(Patience), null);
+        using IDisposable slow = settings.GetReloadToken().RegisterChangeCallback(_ => mayGoOn.Wait(WaitTimeout), null);
         await Stored.PutAsync("behind/Shop/Name", "first");
         await UntilAsync(() => settings["Shop:Name"] == "first");
 
@@ -186,7 +187,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         SettingsRelease release = await Stored.ReleaseAsync("ill/", [new("Shop:Items", "13")], first: "canary");
         long released = Stopwatch.GetTimestamp();
         ConfigRevision beside = await Stored.PutAsync("ill/Other", "1");
-        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(Patience));
+        CoordinatorException dropped = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
 
         // This takes about four seconds on an idle machine.
         output.WriteLine($"Dropped after {Stopwatch.GetElapsedTime(released).TotalSeconds:0.0} s");
@@ -204,19 +205,19 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await using ShopApplication other = await StartAsync("start");
 
         // The canary's options validation rejects the rollout, so it starts with the published settings.
-        SettingsRelease refused = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
+        SettingsRelease rejected = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
         CoordinatorException why;
         await using (ShopApplication careful = await StartAsync("start", "canary", max: 10))
         {
             Assert.Equal(5, careful.Shop.Items);
-            why = await Assert.ThrowsAsync<CoordinatorException>(() => refused.WaitUntilAdoptedAsync().WaitAsync(Patience));
+            why = await Assert.ThrowsAsync<CoordinatorException>(() => rejected.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         }
         Assert.Contains("ShopOptions: At most 10 items.", why.Message, StringComparison.Ordinal);
 
         // This time the options are valid, but a hosted service fails at startup.
         SettingsRelease fatal = await Stored.ReleaseAsync("start/", [new("Shop:Items", "21")], first: "canary");
         await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync("start", "canary", fatal: 21));
-        why = await Assert.ThrowsAsync<CoordinatorException>(() => fatal.WaitUntilAdoptedAsync().WaitAsync(Patience));
+        why = await Assert.ThrowsAsync<CoordinatorException>(() => fatal.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("failed to start", why.Message, StringComparison.Ordinal);
         Assert.Equal(5, other.Shop.Items);
     }
@@ -229,7 +230,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         SettingsRelease release = await Stored.ReleaseAsync("blind/", [new("Shop:Items", "many")], "canary", new ReleaseOptions { WithoutCheck = true });
 
-        CoordinatorException why = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(Patience));
+        CoordinatorException why = await Assert.ThrowsAsync<CoordinatorException>(() => release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
         Assert.Contains("Shop:Items", why.Message, StringComparison.Ordinal);
         Assert.Equal((5, 0), (canary.Shop.Items, canary.Changes));
     }
@@ -267,9 +268,9 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         Build(max: 100).Dispose();
         await UntilAsync(async () => (await Stored.FindInstancesAsync("chained")).Count == 1);
 
-        ReleaseRefusedException refused = await Assert.ThrowsAsync<ReleaseRefusedException>(
+        ReleaseRefusedException rejected = await Assert.ThrowsAsync<ReleaseRefusedException>(
             () => Stored.ReleaseAsync("chained/", [new("Shop:Items", "11")]));
-        Assert.Equal("ShopOptions: At most 10 items.", Assert.Single(refused.Refusals).Problem);
+        Assert.Equal("ShopOptions: At most 10 items.", Assert.Single(rejected.Refusals).Problem);
         await Stored.ReleaseAsync("chained/", [new("Shop:Items", "9")]);
 
         IHost Build(int max)
@@ -289,7 +290,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         async Task<StoredRelease> Begin(IReleaseStore store, string prefix)
         {
             StoredChange change = StoredChange.Of("race/Shop/Items", await Stored.GetAsync("race/Shop/Items"), new StoredValue("text/plain", "6"));
-            return await new ReleaseFlow(store, TimeProvider.System).BeginAsync(prefix, [change], "canary", patience: null, CancellationToken.None);
+            return await new ReleaseFlow(store, TimeProvider.System).BeginAsync(prefix, [change], "canary", timeout: null, CancellationToken.None);
         }
 
         CoordinatorException changed = await Assert.ThrowsAnyAsync<CoordinatorException>(
@@ -312,10 +313,10 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await using CoordinatorClient client = new(strict.Address.ToString().TrimEnd('/'));
 
         await UntilAsync(async () => (await Stored.FindInstancesAsync("plain")).Count == 1);
-        CoordinatorException refused = Assert.IsType<CoordinatorException>(await PutAsync("11"));
-        Assert.Equal(ErrorCodes.ReleaseRefused, refused.Code);
-        Assert.Contains("ShopOptions: At most 10 items.", refused.Message, StringComparison.Ordinal);
-        HttpAnswer overHttp = null!;
+        CoordinatorException rejected = Assert.IsType<CoordinatorException>(await PutAsync("11"));
+        Assert.Equal(ErrorCodes.ReleaseRefused, rejected.Code);
+        Assert.Contains("ShopOptions: At most 10 items.", rejected.Message, StringComparison.Ordinal);
+        HttpReply overHttp = null!;
         await UntilAsync(async () => (overHttp = await strict.SendAsync("PUT", "/v1/config/plain/Shop/Items", "12")).Code != "ReleaseNotChecked");
         Assert.Equal("ReleaseRefused", overHttp.Code);
         Assert.Equal((5, 0), (application.Shop.Items, application.Changes));
@@ -344,7 +345,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
         Assert.Contains("swordfish", (await client.Configuration.GetAsync("~releases/vault/~release"))!.GetString(), StringComparison.Ordinal);
         // A server without the encryption key cannot read the rollout, which proves that it is stored encrypted.
-        Assert.Contains("cannot be decrypted", (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
+        Assert.Contains("cannot be decrypted",
+            (await Assert.ThrowsAsync<CoordinatorException>(() => Stored.GetAsync("~releases/vault/~release"))).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -353,17 +355,18 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await Stored.PutAsync("http/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("http", "canary");
         await using HttpTestSilo silo = await group.ServeAsync();
-        Task<HttpAnswer> ReleaseAsync(string items) => silo.SendAsync(
+        Task<HttpReply> ReleaseAsync(string items) => silo.SendAsync(
             "POST", "/v1/releases", $$"""{"prefix":"http/","first":"canary","changes":[{"put":"http/Shop/Items","value":"{{items}}"}]}""");
 
-        HttpAnswer refused = await ReleaseAsync("1001");
-        Assert.Equal("ReleaseRefused", refused.Code);
-        Assert.Contains("ShopOptions", refused.Text, StringComparison.Ordinal);
+        HttpReply rejected = await ReleaseAsync("1001");
+        Assert.Equal("ReleaseRefused", rejected.Code);
+        Assert.Contains("ShopOptions", rejected.Text, StringComparison.Ordinal);
         Assert.Equal("out", (await ReleaseAsync("6")).Json.GetProperty("state").GetString());
         await UntilAsync(() => canary.Shop.Items == 6);
-        await UntilAsync(async () => (await silo.SendAsync("GET", "/v1/instances?prefix=http/")).Json.GetProperty("instances")[0].GetProperty("releases").GetArrayLength() == 1);
+        await UntilAsync(async () => (await silo.SendAsync("GET", "/v1/instances?prefix=http/"))
+            .Json.GetProperty("instances")[0].GetProperty("releases").GetArrayLength() == 1);
 
-        HttpAnswer dropped = await silo.SendAsync("POST", "/v1/releases/drop", """{"prefix":"http/"}""");
+        HttpReply dropped = await silo.SendAsync("POST", "/v1/releases/drop", """{"prefix":"http/"}""");
 
         Assert.Equal("dropped", dropped.Json.GetProperty("state").GetString());
         await UntilAsync(() => canary.Shop.Items == 5);
@@ -395,8 +398,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     [Fact]
     public async Task A_rollout_that_no_instance_can_validate_requires_WithoutCheck()
     {
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("nobody/", [new("a", "1")]));
-        Assert.Equal(ErrorCodes.ReleaseNotChecked, refused.Code);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("nobody/", [new("a", "1")]));
+        Assert.Equal(ErrorCodes.ReleaseNotChecked, rejected.Code);
         Assert.Equal(0, await Stored.CountAsync("nobody/"));
 
         SettingsRelease release = await Stored.ReleaseAsync("nobody/", [new("a", "1")], options: new ReleaseOptions { WithoutCheck = true });
@@ -407,7 +410,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     private Task<IConfigurationRoot> ConfigureAsync(string prefix, string? labels = null) => Task.Run(() => new ConfigurationBuilder()
         .AddInMemoryCollection([new("Coordinator:Endpoints", group.Address), new("Coordinator:Labels", labels)])
-        .AddCoordinator(prefix, options => options.StartTimeout = Patience).Build());
+        .AddCoordinator(prefix, options => options.StartTimeout = WaitTimeout).Build());
 
     /// <summary>
     /// Starts an application instance and waits until it has reported to the cluster. Otherwise, a rollout could be
@@ -458,7 +461,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         long began = Stopwatch.GetTimestamp();
         while (!await holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(began) < Patience);
+            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
             await Task.Delay(20);
         }
     }

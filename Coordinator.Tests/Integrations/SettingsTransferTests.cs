@@ -180,7 +180,8 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     {
         Setting[] many = [.. Enumerable.Range(0, 200).Select(i => new Setting($"Item{i:000}", i == 180 ? new string('x', 1024 * 1024 + 1) : "1"))];
 
-        Assert.Contains("\"Item180\"", (await Assert.ThrowsAsync<ArgumentException>(() => Stored.ImportAsync("large/", many))).Message, StringComparison.Ordinal);
+        Assert.Contains("\"Item180\"",
+            (await Assert.ThrowsAsync<ArgumentException>(() => Stored.ImportAsync("large/", many))).Message, StringComparison.Ordinal);
         Assert.Equal(0, await Stored.CountAsync("large/"));
     }
 
@@ -256,9 +257,9 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         await Stored.PutAsync("odd/a", "1");
         await Stored.PutAsync(key, "1");
 
-        FormatException refused = await Assert.ThrowsAsync<FormatException>(() => Stored.ExportAsync("odd/"));
+        FormatException rejected = await Assert.ThrowsAsync<FormatException>(() => Stored.ExportAsync("odd/"));
 
-        Assert.Contains($"\"{key}\"", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"\"{key}\"", rejected.Message, StringComparison.Ordinal);
         await Stored.DeleteAsync(key);
         Assert.Single(await Stored.ExportAsync("odd/"));
     }

@@ -9,18 +9,18 @@ internal sealed class WorkerScript(Func<HoldingHandle, CancellationToken, Task>?
 {
     private readonly Channel<Term> _terms = Channel.CreateUnbounded<Term>();
 
-    public Func<HoldingHandle, CancellationToken, Task> Work { get; set; } = work ?? UntilToldAsync;
+    public Func<HoldingHandle, CancellationToken, Task> Work { get; set; } = work ?? UntilReportedAsync;
 
     /// <summary>Called when a term begins, before the test is notified.</summary>
     public Action<Term> Begun { get; init; } = _ => { };
 
     public int Terms { get; private set; }
 
-    public static Task UntilToldAsync(HoldingHandle leadership, CancellationToken stopping) =>
+    public static Task UntilReportedAsync(HoldingHandle leadership, CancellationToken stopping) =>
         Task.Delay(Timeout.InfiniteTimeSpan, stopping);
 
     /// <summary>Waits for the host's next leadership term.</summary>
-    public Task<Term> NextAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(ServedGroup.Patience);
+    public Task<Term> NextAsync() => _terms.Reader.ReadAsync().AsTask().WaitAsync(ServedGroup.WaitTimeout);
 
     public async Task RunAsync(HoldingHandle leadership, CancellationToken stopping)
     {
@@ -45,7 +45,7 @@ internal sealed record Term(HoldingHandle Leadership, CancellationToken Stopping
 
     public long Token => Leadership.FencingToken;
 
-    public Task EndedAsync() => Ended.Task.WaitAsync(ServedGroup.Patience);
+    public Task EndedAsync() => Ended.Task.WaitAsync(ServedGroup.WaitTimeout);
 }
 
 /// <summary>The leader service under test. It checks that each term gets its own scoped service.</summary>

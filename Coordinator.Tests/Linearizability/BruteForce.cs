@@ -18,7 +18,7 @@ internal static class BruteForce
     /// Returns whether <paramref name="order"/> is a valid linearization. It must satisfy the model, respect real time
     /// and omit only operations with unknown outcomes.
     /// </summary>
-    public static bool IsWitness<TInput, TOutput, TState>(
+    public static bool IsDurabilityMarker<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations,
         IReadOnlyList<int> order)
         where TInput : class

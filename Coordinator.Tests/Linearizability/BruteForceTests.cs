@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Linearizability;
 public sealed class BruteForceTests(ITestOutputHelper output)
 {
     private const int Histories = 1_500;
-    private const int EachVerdictMin = 200;
+    private const int MinEachVerdict = 200;
 
     [Fact]
     public void On_register_histories_the_checker_agrees_with_brute_force() => Compare(new RegisterModel(), random =>
@@ -78,7 +78,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
                 ConfigOutput.Stored stored => stored with { Version = stored.Version + 1 },
                 ConfigOutput.Deleted deleted => new ConfigOutput.Deleted(deleted.Revision - 1),
                 ConfigOutput.Transacted transacted when random.Next(2) == 0 =>
-                    transacted with { IsThen = !transacted.IsThen, Told = null },
+                    transacted with { IsThen = !transacted.IsThen, Reported = null },
                 ConfigOutput.Transacted transacted => transacted with { Revision = transacted.Revision - 1 },
                 _ => right,
             });
@@ -116,9 +116,9 @@ public sealed class BruteForceTests(ITestOutputHelper output)
                 continue;
             linearizable++;
             Assert.All(result.Partitions.Take(1), p => Assert.True(
-                BruteForce.IsWitness(model, operations, p.Order.Select(o => o.Id).ToList()), $"seed {seed}"));
+                BruteForce.IsDurabilityMarker(model, operations, p.Order.Select(o => o.Id).ToList()), $"seed {seed}"));
         }
         output.WriteLine($"Seeds 0 to {Histories - 1}: {linearizable} linearizable, {Histories - linearizable} not.");
-        Assert.InRange(linearizable, EachVerdictMin, Histories - EachVerdictMin);
+        Assert.InRange(linearizable, MinEachVerdict, Histories - MinEachVerdict);
     }
 }

@@ -86,7 +86,7 @@ public sealed class ConfigModelTests
         bool isThen, long revision, bool isLinearizable)
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
-        Run(PutOrDelete("a", "b"), new ConfigOutput.Transacted(isThen, revision, Told: null));
+        Run(PutOrDelete("a", "b"), new ConfigOutput.Transacted(isThen, revision, Reported: null));
         Expect(isLinearizable ? Verdict.Linearizable : Verdict.NotLinearizable);
     }
 
@@ -116,7 +116,7 @@ public sealed class ConfigModelTests
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, PutOrDelete("a", "b")));
         Run(Get, new ConfigOutput.Found("b", 2, 9));
-        Run(PutOrDelete("a", "c"), new ConfigOutput.Transacted(true, 10, Told: null));
+        Run(PutOrDelete("a", "c"), new ConfigOutput.Transacted(true, 10, Reported: null));
         Expect(Verdict.NotLinearizable);
     }
 
@@ -161,10 +161,10 @@ public sealed class ConfigModelTests
     [Theory]
     [InlineData(4, 5, true)]
     [InlineData(4, 4, false)]
-    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long told, long next, bool legal)
+    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long reported, long next, bool legal)
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
-        Run(PutIf(new ConfigExpectation.RevisionIs(told), "c"), new ConfigOutput.Stored(2, next));
+        Run(PutIf(new ConfigExpectation.RevisionIs(reported), "c"), new ConfigOutput.Stored(2, next));
         Expect(legal ? Verdict.Linearizable : Verdict.NotLinearizable);
     }
 

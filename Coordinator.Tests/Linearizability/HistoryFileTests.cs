@@ -64,7 +64,7 @@ public sealed class HistoryFileTests
             {"id":1,"atUs":40,"return":{"outcome":"granted","token":5}}
             """;
         Assert.Equal(Verdict.NotLinearizable, HistoryFile.Check(new StringReader(Text)).Verdict);
-        Assert.Equal(Verdict.Undecided, HistoryFile.Check(new StringReader(Text), stepsMax: 1).Verdict);
+        Assert.Equal(Verdict.Undecided, HistoryFile.Check(new StringReader(Text), maxSteps: 1).Verdict);
         OperationRecorder<ConfigInput, ConfigOutput> config = new(new ManualTime());
         config.Return(config.Invoke(1, new ConfigInput.Get("k")), new ConfigOutput.NotFound());
         string dumped = Write(new ConfigModel(), config.History());
@@ -85,8 +85,8 @@ public sealed class HistoryFileTests
     [InlineData(LockHeader + "\n{\"id\":0,\"atUs\":1,\"client\":1,\"invoke\":{\"op\":\"look\"}}", "Line 2")]
     public void A_malformed_history_is_rejected_with_the_line_number(string text, string line)
     {
-        FormatException refused = Assert.Throws<FormatException>(() => HistoryFile.Check(new StringReader(text)));
-        Assert.StartsWith(line, refused.Message, StringComparison.Ordinal);
+        FormatException rejected = Assert.Throws<FormatException>(() => HistoryFile.Check(new StringReader(text)));
+        Assert.StartsWith(line, rejected.Message, StringComparison.Ordinal);
     }
 
     private static string Write<TInput, TOutput, TState>(

@@ -205,8 +205,8 @@ public sealed class LinearizabilityCheckerTests
         }
     }
 
-    private CheckResult Check(long stepsMax = LinearizabilityChecker.StepsMaxDefault) =>
-        LinearizabilityChecker.Check(new RegisterModel(), recorder.History(), stepsMax);
+    private CheckResult Check(long maxSteps = LinearizabilityChecker.StepsMaxDefault) =>
+        LinearizabilityChecker.Check(new RegisterModel(), recorder.History(), maxSteps);
 
     private void Write(int value) => Run(new RegisterInput.Write(value), new RegisterOutput.Written());
 

@@ -11,8 +11,8 @@ namespace Coordinator.Tests.Linearizability;
 public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 {
     private const string Folder = "porcupine";
-    private const int EtcdHistoriesMin = 62;
-    private const int KeyValueHistoriesMin = 4;
+    private const int MinEtcdHistories = 62;
+    private const int MinKeyValueHistories = 4;
 
     public static TheoryData<string, string> Verdicts()
     {
@@ -45,8 +45,8 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
         int keyValue = reproduced.Count(r => r.StartsWith("kv/", StringComparison.Ordinal));
         output.WriteLine($"Verdicts reproduced: {etcd} etcd, {keyValue} kv, of {verdicts.Count}.");
         Assert.Equal(verdicts.Count, reproduced.Count);
-        Assert.True(etcd >= EtcdHistoriesMin, $"{etcd} etcd histories, fewer than {EtcdHistoriesMin}");
-        Assert.True(keyValue >= KeyValueHistoriesMin, $"{keyValue} kv histories, fewer than {KeyValueHistoriesMin}");
+        Assert.True(etcd >= MinEtcdHistories, $"{etcd} etcd histories, fewer than {MinEtcdHistories}");
+        Assert.True(keyValue >= MinKeyValueHistories, $"{keyValue} kv histories, fewer than {MinKeyValueHistories}");
     }
 
     private static CheckResult Check(string history)

@@ -11,8 +11,8 @@ internal static class RandomHistory
     private const double UnknownShare = 0.15;
     private const double HiddenEffectShare = 0.5;
     private const double FalseShare = 0.25;
-    private const int ClientsMax = 4;
-    private const int OperationsMax = 9;
+    private const int MaxClients = 4;
+    private const int MaxOperations = 9;
 
     /// <summary>Generates one history.</summary>
     /// <param name="apply">Applies an input to the reference implementation and returns its result.</param>
@@ -26,11 +26,11 @@ internal static class RandomHistory
         OperationRecorder<TInput, TOutput> recorder = new(new ManualTime());
         List<(int Id, TInput Input, TOutput? Output)> running = [];
         List<TInput> late = [];
-        int operations = random.Next(OperationsMax + 1);
+        int operations = random.Next(MaxOperations + 1);
         int begun = 0;
         while (begun < operations || running.Count > 0)
         {
-            int at = random.Next(ClientsMax + 1);
+            int at = random.Next(MaxClients + 1);
             if (late.Count > 0 && random.Next(8) == 0)
             {
                 apply(late[0]);
@@ -38,7 +38,7 @@ internal static class RandomHistory
             }
             else if (at >= running.Count)
             {
-                if (begun >= operations || running.Count == ClientsMax)
+                if (begun >= operations || running.Count == MaxClients)
                     continue;
                 TInput asked = input();
                 running.Add((recorder.Invoke(begun++, asked), asked, null));

@@ -39,7 +39,7 @@ internal sealed class TrueConfig(Random random)
     private ConfigOutput.Transacted Transact(ConfigInput.Transact transaction)
     {
         bool holds = Holds(transaction.Expected);
-        ConfigOutput? told = (holds ? transaction.Then : transaction.Else) switch
+        ConfigOutput? reported = (holds ? transaction.Then : transaction.Else) switch
         {
             ConfigAction.Put put => Store(put.Value),
             ConfigAction.Delete => Delete(),
@@ -48,7 +48,7 @@ internal sealed class TrueConfig(Random random)
         };
         // Sometimes omit the result of the transaction step, as the server does when it responds to a retried
         // transaction.
-        return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : told);
+        return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : reported);
     }
 
     private bool Holds(ConfigExpectation expected) => expected switch

@@ -36,17 +36,17 @@ internal sealed class TrueLock(Random random)
                 token += random.Next(1, 3);
                 return new LockOutput.Granted(token);
             case LockInput.Acquire acquire:
-                return holder == acquire.Session ? new LockOutput.AlreadyHeld(Told()) : new LockOutput.NotAcquired();
+                return holder == acquire.Session ? new LockOutput.AlreadyHeld(Reported()) : new LockOutput.NotAcquired();
             case LockInput.Release release:
                 if (holder != release.Session || (release.Token != 0 && release.Token != token))
                     return new LockOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Told());
+                return new LockOutput.Released(Reported());
             case LockInput.Withdraw withdraw:
                 if (holder != withdraw.Session || heldBy != withdraw.Request)
                     return new LockOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Told());
+                return new LockOutput.Released(Reported());
             case LockInput.EndSession end:
                 ended.Add(end.Session);
                 holder = holder == end.Session ? null : holder;
@@ -65,5 +65,5 @@ internal sealed class TrueLock(Random random)
         return session;
     }
 
-    private long Told() => random.Next(2) == 0 ? token : 0;
+    private long Reported() => random.Next(2) == 0 ? token : 0;
 }

@@ -50,7 +50,7 @@ public sealed class EnvelopeCodecTests
         Assert.Throws<ArgumentException>(() => EnvelopeCodec.Encode(EnvelopeSource.Small(0, 1, type)));
         PeerEnvelope wire = Wire();
         wire.Message.Type = (int)type;
-        AssertRefused(wire, type.ToString());
+        AssertRejected(wire, type.ToString());
     }
 
     [Theory]
@@ -70,7 +70,7 @@ public sealed class EnvelopeCodecTests
     public void A_corrupted_envelope_is_rejected_with_a_reason_or_decodes_as_another_valid_envelope(MessageType type)
     {
         Random random = new((int)type);
-        int refused = 0;
+        int rejected = 0;
         for (int i = 0; i < 2000; i++)
         {
             byte[] bytes = EnvelopeCodec.Encode(EnvelopeSource.Next(random, type));
@@ -80,7 +80,7 @@ public sealed class EnvelopeCodecTests
             Assert.NotEqual(read is null, problem is null);
             if (read is null)
             {
-                refused++;
+                rejected++;
             }
             else
             {
@@ -88,27 +88,27 @@ public sealed class EnvelopeCodecTests
                     EnvelopeSource.Describe(EnvelopeCodec.Decode(EnvelopeCodec.Encode(read), out _)));
             }
         }
-        Assert.InRange(refused, 1, 2000);
+        Assert.InRange(rejected, 1, 2000);
     }
 
     [Fact]
     public void Values_that_no_peer_sends_are_rejected_with_the_reason()
     {
-        AssertRefused(Changed(wire => wire.Message.Type = 24), "message type 24");
-        AssertRefused(Changed(wire => wire.Message.Type = 256 + (int)MessageType.App), "message type");
-        AssertRefused(Changed(wire => wire.Message.Type = -1), "message type -1");
-        AssertRefused(Changed(wire => wire.Message.Entries[0].Type = 3), "entry type 3");
-        AssertRefused(Changed(wire => wire.Message.Entries[0].Index++), "is at position");
-        AssertRefused(Changed(wire => wire.Message.Entries[0].Term = -1), "negative");
-        AssertRefused(Changed(wire => wire.Message.Term = -1), "negative");
-        AssertRefused(Changed(wire => wire.Epoch = -1), "negative");
-        AssertRefused(Changed(wire => wire.To = 0), "is not a valid peer ID");
-        AssertRefused(Changed(wire => wire.From = PeerId.LocalAppendThread.Value), "is not a valid peer ID");
-        AssertRefused(Changed(wire => wire.Message.From = PeerId.LocalApplyThread.Value), "contains an invalid peer ID");
-        AssertRefused(Changed(wire => wire.StorageId = ByteString.CopyFrom(1, 2)), "16 bytes");
-        AssertRefused(Changed(wire => wire.Message = null), "no message");
-        AssertRefused(Changed(wire => wire.Message.Snapshot = new PeerSnapshot()), "not allowed in any other message");
-        AssertRefused(Changed(wire => wire.Message.Type = (int)MessageType.Snap), "not allowed in any other message");
+        AssertRejected(Changed(wire => wire.Message.Type = 24), "message type 24");
+        AssertRejected(Changed(wire => wire.Message.Type = 256 + (int)MessageType.App), "message type");
+        AssertRejected(Changed(wire => wire.Message.Type = -1), "message type -1");
+        AssertRejected(Changed(wire => wire.Message.Entries[0].Type = 3), "entry type 3");
+        AssertRejected(Changed(wire => wire.Message.Entries[0].Index++), "is at position");
+        AssertRejected(Changed(wire => wire.Message.Entries[0].Term = -1), "negative");
+        AssertRejected(Changed(wire => wire.Message.Term = -1), "negative");
+        AssertRejected(Changed(wire => wire.Epoch = -1), "negative");
+        AssertRejected(Changed(wire => wire.To = 0), "is not a valid peer ID");
+        AssertRejected(Changed(wire => wire.From = PeerId.LocalAppendThread.Value), "is not a valid peer ID");
+        AssertRejected(Changed(wire => wire.Message.From = PeerId.LocalApplyThread.Value), "contains an invalid peer ID");
+        AssertRejected(Changed(wire => wire.StorageId = ByteString.CopyFrom(1, 2)), "16 bytes");
+        AssertRejected(Changed(wire => wire.Message = null), "no message");
+        AssertRejected(Changed(wire => wire.Message.Snapshot = new PeerSnapshot()), "not allowed in any other message");
+        AssertRejected(Changed(wire => wire.Message.Type = (int)MessageType.Snap), "not allowed in any other message");
     }
 
     private static PeerEnvelope Wire() => PeerEnvelope.Parser.ParseFrom(EnvelopeCodec.Encode(EnvelopeSource.Append(1, 5, 10)));
@@ -120,7 +120,7 @@ public sealed class EnvelopeCodecTests
         return wire;
     }
 
-    private static void AssertRefused(PeerEnvelope wire, string because)
+    private static void AssertRejected(PeerEnvelope wire, string because)
     {
         Assert.Null(EnvelopeCodec.Decode(wire.ToByteArray(), out string? problem));
         Assert.Contains(because, problem, StringComparison.Ordinal);

@@ -24,11 +24,11 @@ public sealed class ForwardingTests
         });
         await LinkedCluster.UntilLinkedAsync(a, b);
         int[] sizes = [0, 100, 1 << 20, 5, 40_000, 1 << 20, 7];
-        ForwardedAnswer[] answers = await Task.WhenAll(sizes.Select(size => a.Links.AskAsync("b", new ForwardedRequest
+        ForwardedAnswer[] responses = await Task.WhenAll(sizes.Select(size => a.Links.AskAsync("b", new ForwardedRequest
         {
             Command = new Command { PutConfig = new PutConfig { Value = ByteString.CopyFrom(new byte[size]) } },
         }, CancellationToken.None)));
-        Assert.Equal(sizes.Select(size => $"a {size}"), answers.Select(answer => answer.Command.Message));
+        Assert.Equal(sizes.Select(size => $"a {size}"), responses.Select(response => response.Command.Message));
     }
 
     [Fact]
@@ -49,9 +49,9 @@ public sealed class ForwardingTests
         });
         await LinkedCluster.UntilLinkedAsync(a, b);
         List<long> pages = [];
-        await foreach (ForwardedAnswer answer in b.Links.ForwardAsync("a", Request, CancellationToken.None))
+        await foreach (ForwardedAnswer response in b.Links.ForwardAsync("a", Request, CancellationToken.None))
         {
-            pages.Add(answer.WatchPage.NextRevision);
+            pages.Add(response.WatchPage.NextRevision);
             if (pages.Count == 10)
                 break;
         }

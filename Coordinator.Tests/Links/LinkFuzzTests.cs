@@ -24,11 +24,11 @@ public sealed class LinkFuzzTests
             bool isText = random.Next(10) == 0;
             await stranger.SendBytesAsync(
                 Garbage(random, hello), isText ? WebSocketMessageType.Text : WebSocketMessageType.Binary);
-            (LinkFrame? answer, _) = await stranger.ReceiveAsync();
+            (LinkFrame? response, _) = await stranger.ReceiveAsync();
             // The listener must reject the input, with two exceptions. A flipped bit in the caller's random challenge
             // still gives a valid hello. A text message with invalid UTF-8 closes the WebSocket without a response.
-            Assert.True(answer?.Verdict is { Refusal: not LinkRefusal.Accepted } || answer?.Challenge is not null
-                || (isText && answer is null), $"{i}: {answer}");
+            Assert.True(response?.Verdict is { Refusal: not LinkRefusal.Accepted } || response?.Challenge is not null
+                || (isText && response is null), $"{i}: {response}");
         }
         silos[0].Links.Send("b", EnvelopeSource.Small(1, 5));
         await LinkedCluster.UntilAsync(() => silos[1].Received.Count == 1);

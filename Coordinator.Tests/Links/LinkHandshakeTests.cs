@@ -25,7 +25,7 @@ public sealed class LinkHandshakeTests
         Assert.False(b.IsUp("a") || b.IsUp("c"));
         // Without a shared secret, silo b cannot authenticate the rejection. The rejection must therefore not reach the
         // handler that stops the process.
-        Assert.Empty(b.Refused);
+        Assert.Empty(b.Rejected);
         Assert.Single(a.Log, line => line.Contains("claims to be server b", StringComparison.Ordinal));
     }
 
@@ -53,7 +53,7 @@ public sealed class LinkHandshakeTests
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo b = await cluster.StartAsync("b");
-        foreach ((LinkRefusal refusal, Action<LinkHello> change) in new (LinkRefusal, Action<LinkHello>)[]
+        foreach ((LinkRefusal rejection, Action<LinkHello> change) in new (LinkRefusal, Action<LinkHello>)[]
         {
             (LinkRefusal.WrongVersion, hello => hello.ProtocolVersion = LinkLimits.ProtocolVersion + 1),
             (LinkRefusal.WrongCluster, hello => hello.ClusterName = "other"),
@@ -70,7 +70,7 @@ public sealed class LinkHandshakeTests
             LinkHello hello = RawLink.Hello();
             change(hello);
             await caller.SendAsync(new LinkFrame { Hello = hello });
-            await caller.AssertRefusedAsync(refusal);
+            await caller.AssertRejectedAsync(rejection);
         }
     }
 
@@ -94,14 +94,14 @@ public sealed class LinkHandshakeTests
     [InlineData(Secret, Secret + "\r", "server a has the secret with a trailing carriage return", "b has it with nothing around it")]
     [InlineData(Secret + "\n", "\"" + Secret + "\"", "with double quotes around it", "b has it with a trailing line break")]
     [InlineData("two\r\nlines of a secret", "two\nlines of a secret", "with different line breaks inside it", "nothing around it")]
-    public async Task Secrets_that_differ_only_in_quotes_or_line_endings_are_rejected_with_an_explanation(string own, string callers, params string[] told)
+    public async Task Secrets_that_differ_only_in_quotes_or_line_endings_are_rejected_with_an_explanation(string own, string callers, params string[] reported)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b", options => options with { Secret = Encoding.UTF8.GetBytes(own) });
         using RawLink caller = await RawLink.ConnectAsync(b.Links.Address);
         (LinkVerdict? verdict, _) = await caller.ShakeHandsAsync(RawLink.Hello(), callers);
         Assert.Equal(LinkRefusal.WrongSecret, verdict!.Refusal);
-        Assert.All(told, part => Assert.Contains(part, verdict.Message, StringComparison.Ordinal));
+        Assert.All(reported, part => Assert.Contains(part, verdict.Message, StringComparison.Ordinal));
         Assert.DoesNotContain("secret of the tests", verdict.Message, StringComparison.Ordinal);
     }
 
@@ -164,7 +164,7 @@ public sealed class LinkHandshakeTests
         foreach (LinkedSilo silo in silos)
             silo.Links.RenewSecrets(links => links with { Secret = next, AcceptedSecret = links.Secret });
         // Existing links stay open.
-        Assert.All(silos, silo => Assert.DoesNotContain(silo.Events, told => told.StartsWith("lost", StringComparison.Ordinal)));
+        Assert.All(silos, silo => Assert.DoesNotContain(silo.Events, reported => reported.StartsWith("lost", StringComparison.Ordinal)));
 
         for (int restarted = 0; restarted < silos.Length; restarted++)
         {
@@ -256,7 +256,7 @@ public sealed class LinkHandshakeTests
         cluster.Relay("a", "b").Target = stranger.Address;
         LinkedSilo a = await cluster.StartAsync("a");
         await LinkedCluster.UntilAsync(() => a.Logged("SiloIdTaken"));
-        Assert.Empty(a.Refused);
+        Assert.Empty(a.Rejected);
     }
 
     [Fact]
@@ -278,11 +278,11 @@ public sealed class LinkHandshakeTests
     {
         LinkOptions options = new LinkedCluster("a", "b").Options("a");
         options.Check();
-        Assert.Contains("16 bytes", Refusal(options with { Secret = new byte[15] }), StringComparison.Ordinal);
-        Assert.Contains("other", Refusal(options with { SiloId = "b" }), StringComparison.Ordinal);
-        Assert.Contains("same id", Refusal(options with { Peers = [.. options.Peers, .. options.Peers] }), StringComparison.Ordinal);
-        Assert.Contains("ws://", Refusal(options with { Peers = [new LinkPeer("b", new Uri("http://b"))] }), StringComparison.Ordinal);
+        Assert.Contains("16 bytes", Rejection(options with { Secret = new byte[15] }), StringComparison.Ordinal);
+        Assert.Contains("other", Rejection(options with { SiloId = "b" }), StringComparison.Ordinal);
+        Assert.Contains("same id", Rejection(options with { Peers = [.. options.Peers, .. options.Peers] }), StringComparison.Ordinal);
+        Assert.Contains("ws://", Rejection(options with { Peers = [new LinkPeer("b", new Uri("http://b"))] }), StringComparison.Ordinal);
     }
 
-    private static string Refusal(LinkOptions options) => Assert.Throws<ArgumentException>(options.Check).Message;
+    private static string Rejection(LinkOptions options) => Assert.Throws<ArgumentException>(options.Check).Message;
 }

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Links;
 
 public sealed class LinkLanesTests
 {
-    private readonly byte[] _message = new byte[LinkLimits.MessageFramesBytesMax];
+    private readonly byte[] _message = new byte[LinkLimits.MaxMessageFramesBytes];
     private readonly FrameDecoder<LinkFrame> _decoder = FrameDecoder.ForLink(new ReassemblyLimits(1 << 24, 1 << 25));
     private readonly SnapshotAssembler _assembler = new(1 << 24);
     private readonly List<Envelope> _snapshots = [];
@@ -93,7 +93,7 @@ public sealed class LinkLanesTests
         for (; !_lanes.IsEmpty; messages++)
             Receive(received);
         Assert.Equal(5000, received.Count);
-        Assert.InRange(messages, 1, (bytes / LinkLimits.MessageFramesBytesMax) + 2);
+        Assert.InRange(messages, 1, (bytes / LinkLimits.MaxMessageFramesBytes) + 2);
     }
 
     [Fact]
@@ -119,10 +119,10 @@ public sealed class LinkLanesTests
     public void An_oversized_or_malformed_snapshot_or_a_mismatched_chunk_is_rejected()
     {
         PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeSource.Snapshot(1, [1]), withSnapshotData: false);
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
-        AssertRefused(new SnapshotBegin
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
+        AssertRejected(new SnapshotBegin
         {
             Id = 1,
             Bytes = 10,
@@ -139,7 +139,7 @@ public sealed class LinkLanesTests
         Assert.Contains("invalid snapshot chunk", problem, StringComparison.Ordinal);
     }
 
-    private void AssertRefused(SnapshotBegin begin, string because)
+    private void AssertRejected(SnapshotBegin begin, string because)
     {
         Assert.Null(_assembler.Begin(begin, out string? problem));
         Assert.Contains(because, problem, StringComparison.Ordinal);

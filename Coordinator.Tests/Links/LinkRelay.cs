@@ -50,7 +50,7 @@ internal sealed class LinkRelay : IAsyncDisposable
     }
 
     /// <summary>Stops forwarding without notifying either side, as if a cable had been unplugged.</summary>
-    public void GoSilent(bool fromDialer = true, bool fromListener = true)
+    public void StopResponding(bool fromDialer = true, bool fromListener = true)
     {
         if (fromDialer && _dialerSilence.Task.IsCompleted)
             _dialerSilence = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Links;
 /// </summary>
 internal sealed class LinkedCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly string[] _ids;
     private readonly List<LinkedSilo> _silos = [];
@@ -84,7 +84,7 @@ internal sealed class LinkedCluster : IAsyncDisposable
         long since = Environment.TickCount64;
         while (!holds())
         {
-            if (Environment.TickCount64 - since > Patience.TotalMilliseconds)
+            if (Environment.TickCount64 - since > WaitTimeout.TotalMilliseconds)
                 Assert.Fail($"Timed out waiting for this condition: {what?.Invoke()}");
             await Task.Delay(5);
         }

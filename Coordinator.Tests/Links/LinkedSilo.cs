@@ -25,7 +25,7 @@ internal sealed class LinkedSilo : IAsyncDisposable
             Unreachable = Unreachable.Enqueue,
             SnapshotFailed = SnapshotsFailed.Enqueue,
             FactsReceived = (silo, facts) => Facts.Enqueue((silo, facts)),
-            Refused = (silo, refusal, _) => Refused.Enqueue((silo, refusal)),
+            Refused = (silo, rejection, _) => Rejected.Enqueue((silo, rejection)),
         }), time, Loggers);
     }
 
@@ -45,7 +45,7 @@ internal sealed class LinkedSilo : IAsyncDisposable
 
     public ConcurrentQueue<(string Silo, SiloFacts Facts)> Facts { get; } = new();
 
-    public ConcurrentQueue<(string Silo, LinkRefusal Refusal)> Refused { get; } = new();
+    public ConcurrentQueue<(string Silo, LinkRefusal Refusal)> Rejected { get; } = new();
 
     public ConcurrentQueue<string> Log { get; } = new();
 

@@ -45,10 +45,10 @@ internal sealed class RawLink : IDisposable
     /// </returns>
     public async Task<(LinkFrame? Frame, byte[] Message)> ReceiveAsync()
     {
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         try
         {
-            (LinkFrame? frame, byte[] message, _) = await _handshake.ReceiveAsync(patience.Token);
+            (LinkFrame? frame, byte[] message, _) = await _handshake.ReceiveAsync(timeout.Token);
             return (frame, message);
         }
         catch (WebSocketException)
@@ -61,11 +61,11 @@ internal sealed class RawLink : IDisposable
     /// Asserts that the listener rejects the handshake with the given reason and a message, and then closes the
     /// connection.
     /// </summary>
-    public async Task AssertRefusedAsync(LinkRefusal refusal)
+    public async Task AssertRejectedAsync(LinkRefusal rejection)
     {
         LinkVerdict? verdict = (await ReceiveAsync()).Frame?.Verdict;
         Assert.NotNull(verdict);
-        Assert.Equal(refusal, verdict.Refusal);
+        Assert.Equal(rejection, verdict.Refusal);
         Assert.NotEmpty(verdict.Message);
         Assert.True(verdict.Proof.IsEmpty);
         Assert.Null((await ReceiveAsync()).Frame);
@@ -88,7 +88,7 @@ internal sealed class RawLink : IDisposable
     /// <summary>Sends the frames in one message with a valid HMAC.</summary>
     public Task SendSealedAsync(LinkHmac seal, params LinkFrame[] frames)
     {
-        byte[] message = new byte[LinkLimits.MessageFramesBytesMax + LinkHmac.Bytes];
+        byte[] message = new byte[LinkLimits.MaxMessageFramesBytes + LinkHmac.Bytes];
         int count = 0;
         foreach (LinkFrame frame in frames)
             count += FrameLane.WriteFrame(frame, frame.CalculateSize(), message.AsSpan(count));
@@ -100,10 +100,10 @@ internal sealed class RawLink : IDisposable
     /// <returns>The bytes of the message, or an empty array if the connection has ended.</returns>
     public async Task<byte[]> ReceiveBytesAsync()
     {
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         try
         {
-            return (await LinkSocket.ReceiveAsync(_socket, new byte[Limits.MessageBytesMax], patience.Token)).Bytes.ToArray();
+            return (await LinkSocket.ReceiveAsync(_socket, new byte[Limits.MessageBytesMax], timeout.Token)).Bytes.ToArray();
         }
         catch (WebSocketException)
         {

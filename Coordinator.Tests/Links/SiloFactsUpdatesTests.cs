@@ -11,7 +11,7 @@ public sealed class SiloFactsUpdatesTests
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloFactsUpdates().Next(facts);
-        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkLimits.SmallFrameBytesMax));
+        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkLimits.MaxSmallFrameBytes));
         Assert.Equal([.. Enumerable.Repeat(false, pieces.Count - 1), true], pieces.Select(piece => piece.AllRun));
         Assert.Equal([false, .. Enumerable.Repeat(true, pieces.Count - 1)], pieces.Select(piece => piece.Partial));
         Assert.Equal(facts.Groups, Heard(pieces));
@@ -88,6 +88,9 @@ public sealed class SiloFactsUpdatesTests
         Term = term,
         StorageId = ByteString.CopyFrom(new byte[16]),
         State = "follower",
-        Members = { Enumerable.Range(1, 3).Select(peer => new MemberFact { PeerId = peer, StorageId = ByteString.CopyFrom(new byte[16]), Silo = $"silo{peer}" }) },
+        Members =
+        {
+            Enumerable.Range(1, 3).Select(peer => new MemberFact { PeerId = peer, StorageId = ByteString.CopyFrom(new byte[16]), Silo = $"silo{peer}" }),
+        },
     };
 }

@@ -13,15 +13,15 @@ public sealed class SiloLifeTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
-        LinkedSilo holder = silos.Single(silo => silo.Id == id), witness = silos.Single(silo => silo.Id == other);
+        LinkedSilo holder = silos.Single(silo => silo.Id == id), marker = silos.Single(silo => silo.Id == other);
 
-        LinkedSilo second = await cluster.StartAsideAsync(id, Direct(witness));
-        await LinkedCluster.UntilAsync(() => second.Refused.Count > 2);
-        Assert.All(second.Refused, refused => Assert.Equal((other, LinkRefusal.SiloIdTaken), refused));
+        LinkedSilo second = await cluster.StartAsideAsync(id, Direct(marker));
+        await LinkedCluster.UntilAsync(() => second.Rejected.Count > 2);
+        Assert.All(second.Rejected, rejected => Assert.Equal((other, LinkRefusal.SiloIdTaken), rejected));
         await second.LoggedAsync("Another process is already running as server");
         Assert.False(second.IsUp(other));
         Assert.Equal([$"up {other}"], holder.Events);
-        Assert.Equal([$"up {id}"], witness.Events);
+        Assert.Equal([$"up {id}"], marker.Events);
     }
 
     [Theory]
@@ -35,23 +35,23 @@ public sealed class SiloLifeTests
             DeadAfter = TimeSpan.FromMinutes(5),
             AliveWait = TimeSpan.FromMilliseconds(300),
         });
-        LinkedSilo witness = silos.Single(silo => silo.Id == other);
+        LinkedSilo marker = silos.Single(silo => silo.Id == other);
         // The connection of the dead silo stays open, as if its machine had lost power.
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         cluster.Relay("a", "b").Target = null;
 
-        LinkedSilo successor = await cluster.StartAsideAsync(id, Direct(witness));
-        await LinkedCluster.UntilAsync(() => witness.Events.Contains($"lost {id}"));
+        LinkedSilo successor = await cluster.StartAsideAsync(id, Direct(marker));
+        await LinkedCluster.UntilAsync(() => marker.Events.Contains($"lost {id}"));
         if (id == "b")
         {
             cluster.Relay("a", "b").Target = successor.Links.Address;
             cluster.Relay("a", "b").Speak();
         }
-        await LinkedCluster.UntilAsync(() => witness.Events.Count == 3);
-        Assert.Equal([$"up {id}", $"lost {id}", $"up {id}"], witness.Events);
+        await LinkedCluster.UntilAsync(() => marker.Events.Count == 3);
+        Assert.Equal([$"up {id}", $"lost {id}", $"up {id}"], marker.Events);
         await LinkedCluster.UntilAsync(() => successor.IsUp(other));
         successor.Links.Send(other, EnvelopeSource.Small(1, 77));
-        await LinkedCluster.UntilAsync(() => witness.Received.Any(item => item.Envelope.Message.Index == 77));
+        await LinkedCluster.UntilAsync(() => marker.Received.Any(item => item.Envelope.Message.Index == 77));
     }
 
     [Fact]
@@ -62,7 +62,7 @@ public sealed class SiloLifeTests
         await silos[0].Links.StopAsync();
         LinkedSilo next = await cluster.StartAsync("a");
         await LinkedCluster.UntilLinkedAsync(next, silos[1]);
-        Assert.Empty(next.Refused);
+        Assert.Empty(next.Rejected);
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class SiloLifeTests
             // The LinkUp event is raised shortly after the link status changes, so wait for it.
             await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
             Assert.All(silos, silo => Assert.Equal(2, silo.Events.Count));
-            Assert.All(silos, silo => Assert.Empty(silo.Refused));
+            Assert.All(silos, silo => Assert.Empty(silo.Rejected));
         }
     }
 

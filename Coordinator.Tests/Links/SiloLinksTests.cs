@@ -43,7 +43,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         long before = silos[0].Links.StatusOf("b").MessagesSent;
         // Stall the network and send a large snapshot, so that the following messages queue up behind it.
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
@@ -59,7 +59,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         byte[] data = new byte[64 << 20];
         new Random(1).NextBytes(data);
-        int beats = 0, beatsBefore = 0, answered = 0;
+        int beats = 0, beatsBefore = 0, responded = 0;
         Envelope? arrived = null;
         silos[1].OnReceived = (_, envelope) =>
         {
@@ -70,12 +70,12 @@ public sealed class SiloLinksTests
             // For the first heartbeats, stop reading the snapshot until the sender has queued its next heartbeat. The
             // test then does not depend on how fast the responses travel.
             if (arrived is null && beats < 3)
-                SpinWait.SpinUntil(() => Volatile.Read(ref answered) >= beats, TimeSpan.FromMinutes(1));
+                SpinWait.SpinUntil(() => Volatile.Read(ref responded) >= beats, TimeSpan.FromMinutes(1));
         };
         silos[0].OnReceived = (_, envelope) =>
         {
             silos[0].Links.Send("b", EnvelopeSource.Small(1, envelope.Message.Index + 1));
-            Interlocked.Increment(ref answered);
+            Interlocked.Increment(ref responded);
         };
 
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, data));
@@ -98,7 +98,7 @@ public sealed class SiloLinksTests
             OutgoingBytesMax = 1 << 20,
             UnreachableInterval = TimeSpan.FromMilliseconds(1),
         });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 400; i++)
             silos[0].Links.Send("b", EnvelopeSource.Append(1, i, 100_000));
         Assert.NotEmpty(silos[0].Unreachable);
@@ -115,7 +115,7 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { OutgoingMessagesMax = 100 });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 100_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
         Assert.InRange(silos[0].Links.StatusOf("b").PeerMessagesDropped, 1, 100_000);
@@ -165,7 +165,7 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         LinkedSilo sender = silos.Single(silo => silo.Id == from), receiver = silos.Single(silo => silo.Id == to);
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         sender.Links.Send(to, EnvelopeSource.Snapshot(2, new byte[10]));
         cluster.Relay("a", "b").Cut();
@@ -196,7 +196,7 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         await LinkedCluster.UntilAsync(() => silos[0].Events.Contains("lost b") && silos[1].Events.Contains("lost a"));
         await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("No data was received")));
         await LinkedCluster.UntilAsync(() =>

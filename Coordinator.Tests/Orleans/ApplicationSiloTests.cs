@@ -34,7 +34,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     [Fact]
     public async Task Coordinator_grains_and_fenced_grains_are_marked_as_immovable()
     {
-        await Silo.Groups.Founded.WaitAsync(Patience);
+        await Silo.Groups.Founded.WaitAsync(WaitTimeout);
         GrainProperties[] grains = [.. Silo.Get<IClusterManifestProvider>().LocalGrainManifest.Grains
             .Where(grain => grain.Key.ToString()!.StartsWith("coordinator.", StringComparison.Ordinal)
                 || grain.Key == GrainType.Create("account") || grain.Key == GrainType.Create("purse"))
@@ -48,7 +48,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         await ReadyAsync();
         PeerDirectory whereabouts = Silo.Get<PeerDirectory>();
-        await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => whereabouts.ReadAsync(0))).WaitAsync(Patience);
+        await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => whereabouts.ReadAsync(0))).WaitAsync(WaitTimeout);
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var count = new NpgsqlCommand(
             "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()", connection);
@@ -70,11 +70,11 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     public async Task The_catalog_grain_keeps_its_state_across_a_restart()
     {
         IGroupCatalogueGrain catalogue = Silo.Grains.GetGrain<IGroupCatalogueGrain>(0);
-        byte[]? told = null;
-        await UntilAsync(async () => (told = await catalogue.GetAsync()) is not null, "the catalog grain has received its state");
+        byte[]? reported = null;
+        await UntilAsync(async () => (reported = await catalogue.GetAsync()) is not null, "the catalog grain has received its state");
         await StopAsync(Silo);
         await StartAsync(Options());
-        Assert.Equal(told, await Silo.Grains.GetGrain<IGroupCatalogueGrain>(0).GetAsync().WaitAsync(Patience));
+        Assert.Equal(reported, await Silo.Grains.GetGrain<IGroupCatalogueGrain>(0).GetAsync().WaitAsync(WaitTimeout));
     }
 
     [Theory]
@@ -83,12 +83,12 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     public async Task Starting_using_and_stopping_a_silo_logs_nothing_above_Information(int lastCallsLateMs)
     {
         await ReadyAsync();
-        await Silo.Grains.GetGrain<IAccountGrain>("a").DepositAsync(5).WaitAsync(Patience);
-        await Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "b").WaitAsync(Patience);
+        await Silo.Grains.GetGrain<IAccountGrain>("a").DepositAsync(5).WaitAsync(WaitTimeout);
+        await Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "b").WaitAsync(WaitTimeout);
         _lateCalls.Delay = TimeSpan.FromMilliseconds(lastCallsLateMs);
         // The result does not matter. The call only has to be in flight during shutdown.
         Silo.Grains.GetCoordinator().Configuration.PutAsync("a", "c").Ignore();
-        await _lateCalls.Begun.Task.WaitAsync(Patience);
+        await _lateCalls.Begun.Task.WaitAsync(WaitTimeout);
         await StopAsync(Silo);
         Assert.Equal(0, _lateCalls.AfterTheEnd);
         Assert.True(_log.AboveInfo.IsEmpty, string.Join('\n', _log.AboveInfo));
@@ -99,8 +99,8 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     {
         await ReadyAsync();
         TestSilo other = await StartAsync(Options());
-        Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Groups.Address).WaitAsync(Patience));
-        await _failure.Told.Task.WaitAsync(Patience);
+        Assert.True(await other.Get<IClusterMembershipService>().TryKill(Silo.Groups.Address).WaitAsync(WaitTimeout));
+        await _failure.Reported.Task.WaitAsync(WaitTimeout);
         // Orleans calls the fatal error handler before it updates the silo's own status.
         await UntilAsync(() => Task.FromResult(Silo.Get<ISiloStatusOracle>().CurrentStatus == global::Orleans.Runtime.SiloStatus.Dead), "it knows");
         Assert.False(Silo.Groups.IsReady);
@@ -155,12 +155,12 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
 
     private sealed class NotedFailure : IFatalErrorHandler
     {
-        public TaskCompletionSource Told { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource Reported { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public bool IsUnexpected(Exception exception) => true;
 
         public void OnFatalException(object? sender = null, string? context = null, Exception? exception = null) =>
-            Told.TrySetResult();
+            Reported.TrySetResult();
     }
 
     private sealed class NotedLog : ILoggerProvider

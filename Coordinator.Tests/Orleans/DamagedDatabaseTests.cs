@@ -69,7 +69,7 @@ public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(s
         async () =>
         {
             Command put = new() { PutConfig = new PutConfig { Key = "key", Value = ByteString.CopyFromUtf8(value) } };
-            return (await silo.Groups.Gateways[0].ExecuteAsync(put, CancellationToken.None).WaitAsync(Patience)).Result.Error == ErrorCode.Ok;
+            return (await silo.Groups.Gateways[0].ExecuteAsync(put, CancellationToken.None).WaitAsync(WaitTimeout)).Result.Error == ErrorCode.Ok;
         },
         $"'{value}' is written");
 }

@@ -77,12 +77,12 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
             () => Task.FromResult(Running.Sum(silo => silo.Group.Peers.Count) == 3 && Running.All(silo => silo.Group.AllRun)),
             "each peer runs once");
         await stopping.CancelAsync();
-        await Task.WhenAll(callers).WaitAsync(Patience);
+        await Task.WhenAll(callers).WaitAsync(WaitTimeout);
 
         // The final reads must reflect all acknowledged writes.
         var recorded = new RecordedGateway(_recorder);
         foreach (string name in Enumerable.Range(0, Keys).Select(KeyOf))
-            await UntilAsync(() => recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(Patience), "it is read");
+            await UntilAsync(() => recorded.ReadAsync(first.Group.Gateway, Callers, name).WaitAsync(WaitTimeout), "it is read");
         Assert.True(await EpochAsync(leader) > epoch);
         CheckResult result = HistoryAssert.IsLinearizable(new ConfigModel(), _recorder);
         Assert.Equal(Keys, result.Partitions.Count);

@@ -24,7 +24,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
             ? Running[0].Grains.GetGrain<IPurseGrain>("a")
             : Running[0].Grains.GetGrain<IAccountGrain>("a");
         string name = $"grain/{account.GetGrainId()}";
-        await account.DepositAsync(5).WaitAsync(Patience);
+        await account.DepositAsync(5).WaitAsync(WaitTimeout);
         SiloAddress from = await account.WhereAsync();
         SiloAddress to = Running.Select(silo => silo.Get<ILocalSiloDetails>().SiloAddress).First(silo => !silo.Equals(from));
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
@@ -34,7 +34,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         await account.MoveAsync(to);
         // The other client gets the lock after the old activation releases it and before the new activation acquires
         // it.
-        LockHandle held = await waiting.WaitAsync(Patience);
+        LockHandle held = await waiting.WaitAsync(WaitTimeout);
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
         {
             await using var write = new NpgsqlCommand(
@@ -58,14 +58,14 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         await ReadyAsync();
         TestSilo leaving = Running[1];
         CoordinatorClient its = leaving.Grains.GetCoordinator();
-        await its.Locks.AcquireAsync("held").WaitAsync(Patience);
+        await its.Locks.AcquireAsync("held").WaitAsync(WaitTimeout);
         long session = its.SessionId!.Value;
         CoordinatorSessions sessions = Running[0].Grains.GetCoordinator().Sessions;
         Assert.NotNull(await sessions.DescribeAsync(session));
 
         await StopAsync(leaving);
 
-        Assert.Null(await sessions.DescribeAsync(session).WaitAsync(Patience));
+        Assert.Null(await sessions.DescribeAsync(session).WaitAsync(WaitTimeout));
     }
 
     /// <summary>

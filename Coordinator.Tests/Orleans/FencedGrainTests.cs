@@ -20,11 +20,11 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task Grain_writes_carry_a_token_that_increases_with_each_activation()
     {
         await ReadyAsync();
-        (long first, long balance) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long first, long balance) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         Assert.Equal(5, balance);
         Assert.Equal((first, 5), await Account.GetAsync());
         await Account.LeaveAsync();
-        (long second, balance) = await Account.DepositAsync(2).WaitAsync(Patience);
+        (long second, balance) = await Account.DepositAsync(2).WaitAsync(WaitTimeout);
         Assert.True(second > first, $"{second} after {first}");
         Assert.Equal(7, balance);
     }
@@ -33,9 +33,9 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task A_grain_that_loses_its_lock_deactivates_and_the_next_activation_has_a_higher_token()
     {
         await ReadyAsync();
-        (long first, _) = await Account.DepositAsync(5).WaitAsync(Patience);
-        Assert.Null(await Coordinator.Locks.TryAcquireAsync(LockName).WaitAsync(Patience));
-        await Coordinator.Locks.ForceReleaseAsync(LockName, "a test").WaitAsync(Patience);
+        (long first, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
+        Assert.Null(await Coordinator.Locks.TryAcquireAsync(LockName).WaitAsync(WaitTimeout));
+        await Coordinator.Locks.ForceReleaseAsync(LockName, "a test").WaitAsync(WaitTimeout);
         (long Token, long Balance) after = default;
         long deposits = 0;
         await UntilAsync(
@@ -62,10 +62,10 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task An_activation_that_lost_its_lock_cannot_overwrite_state_written_with_a_later_token()
     {
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await ChangeStoredAsync($"\"Token\":{token}", $"\"Token\":{FarToken}");
 
-        await Assert.ThrowsAsync<FenceLostException>(() => Account.DepositLateAsync(1).WaitAsync(Patience));
+        await Assert.ThrowsAsync<FenceLostException>(() => Account.DepositLateAsync(1).WaitAsync(WaitTimeout));
 
         Assert.Contains($"\"Token\":{FarToken},\"Value\":5}}", await StoredAsync(), StringComparison.Ordinal);
     }
@@ -78,15 +78,15 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task An_activation_that_holds_its_lock_can_overwrite_state_with_a_higher_token()
     {
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await LeaveAsync();
         await ChangeStoredAsync($"\"Token\":{token}", $"\"Token\":{FarToken}");
 
-        (long next, long balance) = await Account.DepositAsync(1).WaitAsync(Patience);
+        (long next, long balance) = await Account.DepositAsync(1).WaitAsync(WaitTimeout);
 
         Assert.InRange(next, token + 1, FarToken - 1);
         Assert.Equal(6, balance);
-        Assert.Equal(7, (await Account.DepositAsync(1).WaitAsync(Patience)).Balance);
+        Assert.Equal(7, (await Account.DepositAsync(1).WaitAsync(WaitTimeout)).Balance);
     }
 
     [Theory]
@@ -97,10 +97,10 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass ? Running[0].Grains.GetGrain<IPurseGrain>("a") : Account;
         string name = $"grain/{account.GetGrainId()}";
-        await account.DepositAsync(5).WaitAsync(Patience);
+        await account.DepositAsync(5).WaitAsync(WaitTimeout);
         await account.LeaveAsync();
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
-        LockHandle held = await other.Locks.AcquireAsync(name).WaitAsync(Patience);
+        LockHandle held = await other.Locks.AcquireAsync(name).WaitAsync(WaitTimeout);
 
         Task activating = account.GetAsync();
         await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "an activation waits for the lock");
@@ -110,7 +110,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         // Even if the call timed out, it has activated the grain.
         await activating.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Assert.Equal(105, (await account.GetAsync().WaitAsync(Patience)).Balance);
+        Assert.Equal(105, (await account.GetAsync().WaitAsync(WaitTimeout)).Balance);
     }
 
     /// <summary>
@@ -122,17 +122,17 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     {
         const string Former = "]], Coordinator.Client\"";
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await LeaveAsync();
         Assert.Equal(
             """{"$id":"1","$type":"Coordinator.Client.Orleans.FencedState`1[[System.Int64, System.Private.CoreLib]], Coordinator.Client","""
             + $"\"Token\":{token},\"Value\":5}}",
             await StoredAsync());
-        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(Patience));
+        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(WaitTimeout));
 
         await LeaveAsync();
         await ChangeStoredAsync(Former, "]], Coordinator.Client.Orleans\"");
-        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(Patience));
+        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(WaitTimeout));
     }
 
     private static string LockName => "grain/account/a";

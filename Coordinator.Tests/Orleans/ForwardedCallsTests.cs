@@ -7,16 +7,16 @@ namespace Coordinator.Tests.Orleans;
 public sealed class ForwardedCallsTests
 {
     private readonly ForwardedCalls _here = new(), _there = new();
-    private readonly TaskCompletionSource<ForwardedAnswer> _answer = new();
+    private readonly TaskCompletionSource<ForwardedAnswer> _response = new();
 
     [Fact]
     public async Task A_forwarded_call_whose_response_was_lost_times_out()
     {
-        Task<byte[]> asked = SendAsync(isAnswerLost: true);
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
         for (int check = 0; check < 5; check++)
             await CheckAsync();
         Assert.False(asked.IsCompleted);
-        _answer.SetResult(new ForwardedAnswer());
+        _response.SetResult(new ForwardedAnswer());
         await CheckAsync();
         // The response may still be in flight.
         Assert.False(asked.IsCompleted);
@@ -31,18 +31,18 @@ public sealed class ForwardedCallsTests
     [Fact]
     public async Task A_late_response_is_accepted()
     {
-        Task<byte[]> asked = SendAsync(isAnswerLost: false);
+        Task<byte[]> asked = SendAsync(isResponseLost: false);
         await CheckAsync();
         await CheckAsync();
-        _answer.SetResult(new ForwardedAnswer { Last = true });
+        _response.SetResult(new ForwardedAnswer { Last = true });
         Assert.True(ForwardedAnswer.Parser.ParseFrom(await asked).Last);
     }
 
     [Fact]
     public async Task A_call_is_not_considered_lost_while_the_remote_silo_does_not_report_its_open_calls()
     {
-        Task<byte[]> asked = SendAsync(isAnswerLost: true);
-        _answer.SetResult(new ForwardedAnswer());
+        Task<byte[]> asked = SendAsync(isResponseLost: true);
+        _response.SetResult(new ForwardedAnswer());
         for (int check = 0; check < 5; check++)
             await _here.CheckAsync(_ => Task.FromResult<long[]?>(null));
         Assert.False(asked.IsCompleted);
@@ -52,21 +52,21 @@ public sealed class ForwardedCallsTests
     public async Task A_canceled_call_reports_cancellation_instead_of_a_lost_response()
     {
         using CancellationTokenSource abandoned = new();
-        Task<byte[]> asked = SendAsync(isAnswerLost: true, abandoned.Token);
+        Task<byte[]> asked = SendAsync(isResponseLost: true, abandoned.Token);
         await abandoned.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => asked);
     }
 
     private Task CheckAsync() => _here.CheckAsync(numbers => Task.FromResult<long[]?>(_there.FindOpen(numbers)));
 
-    private Task<byte[]> SendAsync(bool isAnswerLost, CancellationToken abandoned = default) => _here.SendAsync(
+    private Task<byte[]> SendAsync(bool isResponseLost, CancellationToken abandoned = default) => _here.SendAsync(
         new ForwardedRequest(),
         async (request, ended) =>
         {
-            ForwardedAnswer answer = await _there.ServeAsync(request.Number, () => _answer.Task);
-            if (isAnswerLost)
+            ForwardedAnswer response = await _there.ServeAsync(request.Number, () => _response.Task);
+            if (isResponseLost)
                 await Task.Delay(Timeout.Infinite, ended);
-            return Google.Protobuf.MessageExtensions.ToByteArray(answer);
+            return Google.Protobuf.MessageExtensions.ToByteArray(response);
         },
         abandoned);
 }

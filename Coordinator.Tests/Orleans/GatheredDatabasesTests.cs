@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Orleans;
 /// </summary>
 public sealed class GatheredDatabasesTests
 {
-    private static readonly OrleansFounding.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
+    private static readonly OrleansBootstrap.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
 
     [Fact]
     public async Task A_database_failure_is_propagated_for_a_retry_even_while_another_database_is_unreachable() =>
@@ -26,6 +26,6 @@ public sealed class GatheredDatabasesTests
                 new("east", Task.FromResult(knows)), new("north", Task.FromException<StoredSilo>(new IOException())), Away));
     }
 
-    private static Task<List<StoredSilo>> GatherAsync(params OrleansFounding.Claim[] claims) =>
-        OrleansFounding.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
+    private static Task<List<StoredSilo>> GatherAsync(params OrleansBootstrap.Claim[] claims) =>
+        OrleansBootstrap.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
 }

@@ -22,7 +22,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         await ReadyAsync();
         Task<long>[] adding = [.. Enumerable.Range(0, 20).Select(i =>
             Running[i % 2].Grains.GetGrain<IOrderGrain>($"order {i}").AddUnderLockAsync("sum"))];
-        long[] sums = await Task.WhenAll(adding).WaitAsync(Patience);
+        long[] sums = await Task.WhenAll(adding).WaitAsync(WaitTimeout);
         Assert.Equal(Enumerable.Range(1, 20).Select(sum => (long)sum), sums.Order());
     }
 
@@ -32,9 +32,9 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         await ReadyAsync();
         IOrderGrain first = Running[0].Grains.GetGrain<IOrderGrain>("first");
         IOrderGrain second = Running[1].Grains.GetGrain<IOrderGrain>("second");
-        Assert.True(await first.TryLeaseAsync("job").WaitAsync(Patience));
-        Assert.False(await second.TryLeaseAsync("job").WaitAsync(Patience));
-        Assert.Equal("me", await second.CampaignAsync("election", "me").WaitAsync(Patience));
+        Assert.True(await first.TryLeaseAsync("job").WaitAsync(WaitTimeout));
+        Assert.False(await second.TryLeaseAsync("job").WaitAsync(WaitTimeout));
+        Assert.Equal("me", await second.CampaignAsync("election", "me").WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -44,10 +44,10 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         using IHost host = await StartClientAsync();
         CoordinatorClient client = host.Services.GetRequiredService<CoordinatorClient>();
         Assert.Same(client, host.Services.GetRequiredService<IClusterClient>().GetCoordinator());
-        await using LockHandle held = await client.Locks.AcquireAsync("from/outside").WaitAsync(Patience);
-        Assert.Null(await Running[1].Grains.GetCoordinator().Locks.TryAcquireAsync("from/outside").WaitAsync(Patience));
+        await using LockHandle held = await client.Locks.AcquireAsync("from/outside").WaitAsync(WaitTimeout);
+        Assert.Null(await Running[1].Grains.GetCoordinator().Locks.TryAcquireAsync("from/outside").WaitAsync(WaitTimeout));
 
-        using var stopping = new CancellationTokenSource(Patience);
+        using var stopping = new CancellationTokenSource(WaitTimeout);
         CoordinatorConfiguration elsewhere = Running[1].Grains.GetCoordinator().Configuration;
         ConfigRevision old = await elsewhere.PutAsync("setting", "old", cancellationToken: stopping.Token);
         await using IAsyncEnumerator<ConfigUpdate> updates = client.Configuration
@@ -66,8 +66,8 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         byte[] value = new byte[1024 * 1024];
         new Random(1).NextBytes(value);
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
-        await configuration.PutAsync("large", value).WaitAsync(Patience);
-        ConfigEntry? read = await Running[1].Grains.GetCoordinator().Configuration.GetAsync("large").WaitAsync(Patience);
+        await configuration.PutAsync("large", value).WaitAsync(WaitTimeout);
+        ConfigEntry? read = await Running[1].Grains.GetCoordinator().Configuration.GetAsync("large").WaitAsync(WaitTimeout);
         Assert.Equal(value, read!.Value.ToArray());
     }
 
@@ -84,12 +84,12 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     {
         await ReadyAsync();
         CoordinatorClient other = Running[1].Grains.CreateCoordinator(new CoordinatorClientOptions());
-        LockHandle left = await other.Locks.AcquireAsync("left").WaitAsync(Patience);
+        LockHandle left = await other.Locks.AcquireAsync("left").WaitAsync(WaitTimeout);
         CoordinatorLocks locks = Running[0].Grains.GetCoordinator().Locks;
-        Assert.Null(await locks.TryAcquireAsync("left").WaitAsync(Patience));
+        Assert.Null(await locks.TryAcquireAsync("left").WaitAsync(WaitTimeout));
         Assert.True(left.IsHeld);
         await other.DisposeAsync();
-        await using LockHandle held = await locks.AcquireAsync("left").WaitAsync(Patience);
+        await using LockHandle held = await locks.AcquireAsync("left").WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -97,14 +97,14 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     {
         await ReadyAsync();
         using IHost host = await StartClientAsync();
-        await host.Services.GetRequiredService<IGrainFactory>().GetCoordinator().Locks.AcquireAsync("one").WaitAsync(Patience);
-        await host.Services.GetRequiredService<IClusterClient>().GetCoordinator().Locks.AcquireAsync("other").WaitAsync(Patience);
+        await host.Services.GetRequiredService<IGrainFactory>().GetCoordinator().Locks.AcquireAsync("one").WaitAsync(WaitTimeout);
+        await host.Services.GetRequiredService<IClusterClient>().GetCoordinator().Locks.AcquireAsync("other").WaitAsync(WaitTimeout);
 
         await host.StopAsync();
 
         CoordinatorLocks locks = Running[0].Grains.GetCoordinator().Locks;
-        Assert.NotNull(await locks.TryAcquireAsync("one").WaitAsync(Patience));
-        Assert.NotNull(await locks.TryAcquireAsync("other").WaitAsync(Patience));
+        Assert.NotNull(await locks.TryAcquireAsync("one").WaitAsync(WaitTimeout));
+        Assert.NotNull(await locks.TryAcquireAsync("other").WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -120,7 +120,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
         await host.StopAsync();
         host.Dispose();
 
-        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Configuration.GetAsync("k").WaitAsync(Patience));
+        await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => client.Configuration.GetAsync("k").WaitAsync(WaitTimeout));
     }
 
     private async Task<IHost> StartClientAsync()

@@ -26,7 +26,7 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
         await StopAsync(first);
 
         TestSilo next = await StartAsync(Options());
-        JobDescription? job = await next.Get<CoordinatorClient>().Jobs.GetAsync(Name).WaitAsync(Patience);
+        JobDescription? job = await next.Get<CoordinatorClient>().Jobs.GetAsync(Name).WaitAsync(WaitTimeout);
         Assert.Contains(job!.Runs, run => run.Outcome == JobRunOutcome.HandedOver);
         Assert.DoesNotContain(job.Runs, run => run.Outcome == JobRunOutcome.Lost);
     }
@@ -34,7 +34,7 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
     protected override void Configure(ISiloBuilder silo)
     {
         // The first run may start before the test method does.
-        _work.Do = _work.UntilToldAsync;
+        _work.Do = _work.UntilReportedAsync;
         silo.Services
             .AddSingleton(_work).AddSingleton(_migrated).AddSingleton(new InstanceName("silo"))
             .AddStartupTask<Migration>("shop/migrate")

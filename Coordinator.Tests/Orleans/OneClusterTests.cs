@@ -9,10 +9,10 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Tests silos of one application that are configured with different databases.</summary>
 public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server)
 {
-    private static readonly FoundElsewhere Other = new("S1", IsBefore: false, Answers: true, ClusterId: null);
+    private static readonly RemoteClusterReport Other = new("S1", IsBefore: false, Responses: true, ClusterId: null);
 
     private readonly FakeTimeProvider _time = new();
-    private IReadOnlyList<FoundElsewhere> _others = [];
+    private IReadOnlyList<RemoteClusterReport> _others = [];
     private string? _notice;
 
     [Theory]
@@ -26,13 +26,13 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
         if (holdsOne)
         {
             TestSilo alone = await StartAsync(wrong);
-            await alone.Groups.Founded.WaitAsync(Patience);
+            await alone.Groups.Founded.WaitAsync(WaitTimeout);
             await StopAsync(alone);
         }
         TestSilo beside = await StartAsync(wrong, clustering: Options().ConnectionString);
-        GroupStartException refusal = await Assert.ThrowsAsync<GroupStartException>(() => beside.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains($"runs cluster {running}", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(holdsOne ? "contains cluster" : "is empty", refusal.Message, StringComparison.Ordinal);
+        GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => beside.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains($"runs cluster {running}", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(holdsOne ? "contains cluster" : "is empty", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -40,26 +40,26 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     {
         OneCluster one = NewStart();
         _others = [Other with { IsBefore = true }];
-        Assert.False(await one.MayFoundAsync(CancellationToken.None));
+        Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
         Assert.Contains("Waiting for silo S1 to bootstrap the cluster", _notice, StringComparison.Ordinal);
         _time.Advance(TimeSpan.FromMinutes(1));
-        Assert.True(await one.MayFoundAsync(CancellationToken.None));
+        Assert.True(await one.CanBootstrapAsync(CancellationToken.None));
         Assert.Null(_notice);
         _others = [Other];
-        Assert.True(await NewStart().MayFoundAsync(CancellationToken.None));
+        Assert.True(await NewStart().CanBootstrapAsync(CancellationToken.None));
     }
 
     [Fact]
     public async Task Bootstrap_waits_for_an_unresponsive_silo_because_it_may_run_the_cluster()
     {
         OneCluster one = NewStart();
-        _others = [Other with { Answers = false }];
-        Assert.False(await one.MayFoundAsync(CancellationToken.None));
+        _others = [Other with { Responses = false }];
+        Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
         _time.Advance(TimeSpan.FromMinutes(1));
-        Assert.False(await one.MayFoundAsync(CancellationToken.None));
+        Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
         Assert.Contains("silo S1, which may already run the cluster, is not responding", _notice, StringComparison.Ordinal);
         _others = [];
-        Assert.True(await one.MayFoundAsync(CancellationToken.None));
+        Assert.True(await one.CanBootstrapAsync(CancellationToken.None));
     }
 
     [Fact]
@@ -67,11 +67,11 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     {
         OneCluster one = NewStart();
         _others = [Other with { ClusterId = Guid.NewGuid() }];
-        Assert.False(await one.MayFoundAsync(CancellationToken.None));
+        Assert.False(await one.CanBootstrapAsync(CancellationToken.None));
         await one.CheckAsync(_others[0].ClusterId!.Value, CancellationToken.None);
-        await Assert.ThrowsAsync<GroupStartException>(() => one.MayFoundAsync(CancellationToken.None));
+        await Assert.ThrowsAsync<GroupStartException>(() => one.CanBootstrapAsync(CancellationToken.None));
         await Assert.ThrowsAsync<GroupStartException>(() => one.CheckAsync(Guid.NewGuid(), CancellationToken.None));
     }
 
-    private OneCluster NewStart() => new(_ => Task.FromResult(_others), new FoundingNotice(notice => _notice = notice, NullLogger.Instance), _time);
+    private OneCluster NewStart() => new(_ => Task.FromResult(_others), new BootstrapNotice(notice => _notice = notice, NullLogger.Instance), _time);
 }

@@ -27,7 +27,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         for (int start = 0; start < 2; start++)
         {
             await using SiloGroups embedded = await EmbeddedDatabaseFaultTests.StartAsync(
-                ConnectionString, WitnessFolder, trustStorage: start == 0, Log);
+                ConnectionString, DurabilityMarkerFolder, trustStorage: start == 0, Log);
             await UntilAsync(() => embedded[0].Peers.All(peer => peer.Status.IsQuiesced), "the group rests");
             await using NpgsqlConnection connection = await ConnectAsync();
             if (start == 0)
@@ -46,8 +46,8 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         await StopAsync();
         await EmptyAsync();
         await StartAsync();
-        GroupStartException refusal = await Assert.ThrowsAsync<GroupStartException>(() => _silo!.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains("TrustStorage", refusal.Message, StringComparison.Ordinal);
+        GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => _silo!.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains("TrustStorage", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
             await using TestSilo other = await StartAsync(otherFolder.FullName, trustStorage: true);
             await UntilAsync(() => other.Group.Peers.Count(peer => peer.Status.Service == ServiceState.Running) == 3, "all run there");
             await StartAsync(trustStorage: true);
-            await _silo!.Groups.Founded.WaitAsync(Patience);
+            await _silo!.Groups.Founded.WaitAsync(WaitTimeout);
             Assert.Empty(Peers);
             await StopAsync();
         }
@@ -85,17 +85,17 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
         await using (var later = new NpgsqlCommand("INSERT INTO coordinator.schema_version (version) VALUES (1000)", connection))
             await later.ExecuteNonQueryAsync();
         await StartAsync();
-        await Assert.ThrowsAsync<SchemaTooNewException>(() => _silo!.Groups.Founded.WaitAsync(Patience));
+        await Assert.ThrowsAsync<SchemaTooNewException>(() => _silo!.Groups.Founded.WaitAsync(WaitTimeout));
     }
 
-    protected override async Task StartAsync(bool trustStorage = false) => _silo = await StartAsync(WitnessFolder, trustStorage);
+    protected override async Task StartAsync(bool trustStorage = false) => _silo = await StartAsync(DurabilityMarkerFolder, trustStorage);
 
-    private Task<TestSilo> StartAsync(string witnessFolder, bool trustStorage) => TestSilo.StartAsync(
+    private Task<TestSilo> StartAsync(string markerFolder, bool trustStorage) => TestSilo.StartAsync(
         new OrleansGroupOptions
         {
             ConnectionString = ConnectionString,
             Replica = Replica,
-            WitnessFolder = witnessFolder,
+            WitnessFolder = markerFolder,
             TrustStorage = trustStorage,
             // Prevent peers from being rebalanced.
             BalanceDelay = TimeSpan.FromHours(1),

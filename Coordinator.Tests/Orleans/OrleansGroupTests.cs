@@ -20,19 +20,19 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     public async Task Peers_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
-        await AnswerAsync(() => configuration.PutAsync("first", "1"));
+        await RespondAsync(() => configuration.PutAsync("first", "1"));
         TestSilo second = await StartAsync(Options());
         TestSilo third = await StartAsync(Options());
         await UntilAsync(async () => (await PlacedAsync()).Values.Distinct().Count() == 3, "each silo has a peer");
         await AllRunAsync(third);
-        Assert.Equal("1", (await AnswerAsync(() => third.Grains.GetCoordinator().Configuration.GetAsync("first")))?.GetString());
+        Assert.Equal("1", (await RespondAsync(() => third.Grains.GetCoordinator().Configuration.GetAsync("first")))?.GetString());
 
         await StopAsync(third);
         await UntilAsync(
             async () => (await PlacedAsync()) is { Count: 3 } placed && placed.Values.Distinct().Count() == 2,
             "the two remaining silos have all peers");
         await AllRunAsync(second);
-        await AnswerAsync(() => configuration.PutAsync("second", "2"));
+        await RespondAsync(() => configuration.PutAsync("second", "2"));
     }
 
     [Fact]
@@ -41,17 +41,17 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         // Two silos bootstrap concurrently. One wins, and both end up with the same group.
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
-        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(Patience);
+        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(WaitTimeout);
         Assert.Single(clusters.Distinct());
-        await AnswerAsync(() => silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes"));
+        await RespondAsync(() => silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes"));
         foreach (TestSilo silo in silos)
             await StopAsync(silo);
 
         await EmptyDatabaseAsync(options.Databases["east"]);
         TestSilo again = await StartAsync(options);
-        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(Patience));
-        Assert.Equal("yes", (await AnswerAsync(() => again.Grains.GetCoordinator().Configuration.GetAsync("kept")))?.GetString());
-        GroupInfo group = await AnswerAsync(() => again.Grains.GetCoordinator().Cluster.DescribeAsync());
+        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Equal("yes", (await RespondAsync(() => again.Grains.GetCoordinator().Configuration.GetAsync("kept")))?.GetString());
+        GroupInfo group = await RespondAsync(() => again.Grains.GetCoordinator().Cluster.DescribeAsync());
         Assert.Equal(0, group.FailuresTolerated);
         Assert.DoesNotContain(group.Peers, peer => peer is { Silo: "east", State: "leader" or "follower" });
     }
@@ -61,9 +61,9 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     {
         CoordinatorCluster cluster = Running[0].Grains.GetCoordinator().Cluster;
         await AllRunAsync(Running[0]);
-        GroupInfo before = await AnswerAsync(() => cluster.DescribeAsync());
+        GroupInfo before = await RespondAsync(() => cluster.DescribeAsync());
         long wanted = before.Peers.First(peer => peer.PeerId != before.LeaderPeerId).PeerId;
-        GroupInfo after = await AnswerAsync(() => cluster.TransferLeadershipAsync(toPeerId: wanted));
+        GroupInfo after = await RespondAsync(() => cluster.TransferLeadershipAsync(toPeerId: wanted));
         Assert.Equal(wanted, after.LeaderPeerId);
     }
 
@@ -83,7 +83,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
             taken = (long)(await take.ExecuteScalarAsync())!;
             await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
             // The other two peers keep serving.
-            await AnswerAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
+            await RespondAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
             found = (long)(await look.ExecuteScalarAsync())!;
         }
         // The tombstone blocks the peer's reactivation only for a limited time. Retry if it has already expired, as it

@@ -49,13 +49,13 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
         await ReadyAsync();
         CoordinatorClient client = Running[0].Grains.GetCoordinator();
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
-        Assert.Equal(Count, await client.Cluster.CountGroupsAsync().WaitAsync(Patience));
+        Assert.Equal(Count, await client.Cluster.CountGroupsAsync().WaitAsync(WaitTimeout));
         for (int group = 0; group < Count; group++)
         {
-            Assert.Equal(group, await client.Cluster.GroupOfAsync(Keys[group]).WaitAsync(Patience));
-            await using LockHandle held = await client.Locks.AcquireAsync(Keys[group]).WaitAsync(Patience);
-            Assert.Null(await other.Locks.TryAcquireAsync(Keys[group]).WaitAsync(Patience));
-            Assert.Equal(group, (await client.Cluster.DescribeAsync(group).WaitAsync(Patience)).Group);
+            Assert.Equal(group, await client.Cluster.GroupOfAsync(Keys[group]).WaitAsync(WaitTimeout));
+            await using LockHandle held = await client.Locks.AcquireAsync(Keys[group]).WaitAsync(WaitTimeout);
+            Assert.Null(await other.Locks.TryAcquireAsync(Keys[group]).WaitAsync(WaitTimeout));
+            Assert.Equal(group, (await client.Cluster.DescribeAsync(group).WaitAsync(WaitTimeout)).Group);
         }
     }
 
@@ -107,10 +107,10 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     [Fact]
     public async Task A_different_group_count_is_rejected_and_the_error_names_the_stored_count()
     {
-        await First.Founded.WaitAsync(Patience);
+        await First.Founded.WaitAsync(WaitTimeout);
         TestSilo other = await StartAsync(Options() with { Groups = 4 });
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => other.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains($"created with {Count} groups, but Coordinator:Groups is 4", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => other.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains($"created with {Count} groups, but Coordinator:Groups is 4", rejected.Message, StringComparison.Ordinal);
         Assert.Contains($"created with {Count} groups", other.Groups.Gateways[0].GetStatus().Notice, StringComparison.Ordinal);
     }
 
@@ -120,7 +120,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
-        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(Patience);
+        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(WaitTimeout);
         Assert.Single(clusters.Distinct());
         await PutAllAsync(silos[1], "kept");
         foreach (TestSilo silo in silos)
@@ -128,14 +128,14 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
 
         await EmptyDatabaseAsync(options.Databases["north"]);
         TestSilo again = await StartAsync(options);
-        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(Patience));
+        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(WaitTimeout));
         await CheckAllAsync(again, "kept");
         TestSilo wrong = await StartAsync(options with { Groups = 1 });
-        await Assert.ThrowsAsync<GroupStartException>(() => wrong.Groups.Founded.WaitAsync(Patience));
+        await Assert.ThrowsAsync<GroupStartException>(() => wrong.Groups.Founded.WaitAsync(WaitTimeout));
     }
 
     private async Task PutAllAsync(TestSilo silo, string value) => await Task.WhenAll(Keys.Select(key =>
-        AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
+        RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
 
     /// <summary>
     /// Writes a key without opening a session, because a session would keep the group from becoming idle.
@@ -152,7 +152,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     private async Task CheckAllAsync(TestSilo silo, string value)
     {
         foreach (string key in Keys)
-            Assert.Equal(value, (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
+            Assert.Equal(value, (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
     }
 
     /// <summary>

@@ -62,7 +62,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
         foreach (long peer in (long[])[1, 2])
         {
-            await AnswerAsync(async () =>
+            await RespondAsync(async () =>
             {
                 await Cluster(silos[0]).RemovePeerAsync(peer);
                 return true;
@@ -139,8 +139,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     public async Task A_cluster_is_not_bootstrapped_with_an_even_number_of_databases()
     {
         TestSilo silo = await StartAsync(await ApartAsync("east", "west"));
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains("odd number of databases", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains("odd number of databases", rejected.Message, StringComparison.Ordinal);
     }
 
     /// <summary>
@@ -189,16 +189,16 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private static CoordinatorCluster Cluster(TestSilo silo) => silo.Grains.GetCoordinator().Cluster;
 
-    private Task<GroupInfo> DescribeAsync(TestSilo silo) => AnswerAsync(() => Cluster(silo).DescribeAsync());
+    private Task<GroupInfo> DescribeAsync(TestSilo silo) => RespondAsync(() => Cluster(silo).DescribeAsync());
 
     private Task<long> AddAsync(TestSilo silo, Guid nonce, long? replaces = null, string? place = null) =>
-        AnswerAsync(() => Cluster(silo).AddPeerAsync(nonce: nonce, silo: place, replaces: replaces));
+        RespondAsync(() => Cluster(silo).AddPeerAsync(nonce: nonce, silo: place, replaces: replaces));
 
     private async Task PutAsync(TestSilo silo, string value) =>
-        await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync("key", value));
+        await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync("key", value));
 
     private async Task<string?> GetAsync(TestSilo silo) =>
-        (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
+        (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
 
     /// <summary>Waits until the group consists of exactly these voters and all of them have caught up.</summary>
     private async Task UntilWholeAsync(TestSilo silo, params (long, string)[] voters)
@@ -211,7 +211,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
                 return voters.Order().SequenceEqual(group.Peers.Select(peer => (peer.PeerId, peer.Silo)).Order())
                     && group.Peers.All(peer => peer.IsVoter) && group.VotersCaughtUp == voters.Length;
             },
-            () => string.Join(", ", group?.Peers.Select(peer => $"{peer.PeerId} {peer.Silo} {(peer.IsVoter ? "voter" : "learner")} {peer.State} {peer.LastIndex} {peer.Detail}") ?? []));
+            () => string.Join(", ", group?.Peers.Select(
+                peer => $"{peer.PeerId} {peer.Silo} {(peer.IsVoter ? "voter" : "learner")} {peer.State} {peer.LastIndex} {peer.Detail}") ?? []));
     }
 
     private async Task<OrleansGroupOptions> ApartAsync(params string[] names)

@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(server)
 {
     private const string Prefix = "shop/";
-    private const int TriesMax = 5;
+    private const int MaxTries = 5;
 
     private readonly List<ShopApplication> _applications = [];
     private readonly List<CoordinatorConfiguration> _releasers = [];
@@ -30,10 +30,10 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         {
             await ConnectToEachSiloAsync(ends);
             await UntilListedAsync(withRelease: 0);
-            await AllRefuseAsync();
+            await AllRejectAsync();
 
             SettingsRelease ill = await ReleaseToCanariesAsync(_releasers[2], "13");
-            await Assert.ThrowsAsync<CoordinatorException>(() => ill.WaitUntilAdoptedAsync().WaitAsync(Patience));
+            await Assert.ThrowsAsync<CoordinatorException>(() => ill.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout));
             await UntilTheyHaveAsync(5, 5, 5);
 
             await AdoptByCanariesAsync("6");
@@ -43,7 +43,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
 
             SettingsRelease found = (await _releasers[1].FindReleaseAsync(Prefix))!;
             await found.PublishAsync();
-            await found.WaitUntilAdoptedAsync().WaitAsync(Patience);
+            await found.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
             await UntilTheyHaveAsync(6, 6, 6);
             await UntilListedAsync(withRelease: 0);
 
@@ -73,11 +73,16 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             HttpTestSilo served = await HttpTestSilo.StartAsync(groups.Gateways, clusterId: (await groups.Founded).ToString());
             ends.Push(served);
             string address = served.Address.ToString().TrimEnd('/');
-            var client = new CoordinatorClient(new CoordinatorClientOptions { Endpoints = [address], RequestTimeout = Patience, SessionTtl = TimeSpan.FromMinutes(2) });
+            var client = new CoordinatorClient(new CoordinatorClientOptions
+            {
+                Endpoints = [address],
+                RequestTimeout = WaitTimeout,
+                SessionTtl = TimeSpan.FromMinutes(2),
+            });
             ends.Push(client);
             _releasers.Add(client.Configuration);
             if (silo == 0)
-                await AnswerAsync(() => client.Configuration.PutAsync($"{Prefix}Shop/Items", "5"));
+                await RespondAsync(() => client.Configuration.PutAsync($"{Prefix}Shop/Items", "5"));
             _applications.Add(await ShopApplication.StartAsync("shop", address, silo < 2 ? "canary" : null, max: 20 + silo));
             ends.Push(_applications[silo]);
         }
@@ -87,12 +92,13 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
     /// Submits an invalid rollout repeatedly until one response lists a rejection from every instance. Retries are
     /// needed because the server stops waiting for other instances after the first rejection.
     /// </summary>
-    private Task AllRefuseAsync() => UntilAsync(
+    private Task AllRejectAsync() => UntilAsync(
         async () =>
         {
-            CoordinatorException refused = await Assert.ThrowsAnyAsync<CoordinatorException>(() => _releasers[0].ReleaseAsync(Prefix, [new("Shop:Items", "50")]));
-            return refused is ReleaseRefusedException { Refusals: var all } && all.Count == Silos
-                && all.SelectMany(refusal => refusal.Instances).Order().SequenceEqual(_applications.Select(application => application.Name).Order());
+            CoordinatorException rejected =
+                await Assert.ThrowsAnyAsync<CoordinatorException>(() => _releasers[0].ReleaseAsync(Prefix, [new("Shop:Items", "50")]));
+            return rejected is ReleaseRefusedException { Refusals: var all } && all.Count == Silos
+                && all.SelectMany(rejection => rejection.Instances).Order().SequenceEqual(_applications.Select(application => application.Name).Order());
         },
         "the instances on all silos have rejected the rollout");
 
@@ -107,10 +113,10 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
             SettingsRelease release = await ReleaseToCanariesAsync(_releasers[0], items);
             try
             {
-                await release.WaitUntilAdoptedAsync().WaitAsync(Patience);
+                await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
                 return;
             }
-            catch (CoordinatorException e) when (tries < TriesMax && e.Message.Contains("has not reported since", StringComparison.Ordinal))
+            catch (CoordinatorException e) when (tries < MaxTries && e.Message.Contains("has not reported since", StringComparison.Ordinal))
             {
                 continue;
             }
@@ -127,9 +133,9 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
         {
             try
             {
-                return await releaser.ReleaseAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = Patience });
+                return await releaser.ReleaseAsync(Prefix, [new("Shop:Items", items)], "canary", new ReleaseOptions { CheckTimeout = WaitTimeout });
             }
-            catch (CoordinatorException e) when (tries < TriesMax && e.Code == ErrorCodes.ReleaseNotChecked)
+            catch (CoordinatorException e) when (tries < MaxTries && e.Code == ErrorCodes.ReleaseNotChecked)
             {
                 continue;
             }
@@ -149,5 +155,6 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
 
     private Task UntilTheyHaveAsync(params int[] items) => UntilAsync(
         () => Task.FromResult(_applications.Select(application => application.Shop.Items).SequenceEqual(items)),
-        () => $"the instances have {string.Join(", ", items)} items (actual: {string.Join(", ", _applications.Select(application => application.Shop.Items))})");
+        () => $"the instances have {string.Join(", ", items)} items (actual: "
+            + $"{string.Join(", ", _applications.Select(application => application.Shop.Items))})");
 }

@@ -117,7 +117,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
-        Guid before = await silo.Groups.Founded.WaitAsync(Patience);
+        Guid before = await silo.Groups.Founded.WaitAsync(WaitTimeout);
         await PutAsync(silo, "kept");
         await RestAsync(silo);
         await StopAsync(silo);
@@ -125,11 +125,11 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
             await EmptyDatabaseAsync(options.Databases[place]);
 
         silo = await StartAsync(options);
-        GroupStartException refusal = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains("TrustStorage", refusal.Message, StringComparison.Ordinal);
+        GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains("TrustStorage", rejection.Message, StringComparison.Ordinal);
         await StopAsync(silo);
         silo = await StartAsync(options with { TrustStorage = true });
-        Assert.NotEqual(before, await silo.Groups.Founded.WaitAsync(Patience));
+        Assert.NotEqual(before, await silo.Groups.Founded.WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -138,15 +138,16 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };
         var places = new PeerStorageLocations(options);
         await OrleansTables.InstallAsync(options.ConnectionString, CancellationToken.None);
-        await using (var table = new WitnessTable(options.ConnectionString, TimeProvider.System, NullLogger.Instance))
+        await using (var table = new DurabilityMarkerTable(options.ConnectionString, TimeProvider.System, NullLogger.Instance))
         await using (var databases = new PeerDatabases(options, places, TimeProvider.System, NullLoggerFactory.Instance, NullLogger.Instance))
         {
-            Task<IReadOnlyList<FoundElsewhere>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<FoundElsewhere>>([]);
-            var notice = new FoundingNotice(_ => { }, NullLogger.Instance);
-            var founding = new OrleansFounding(
-                databases, places, options, new OrleansRestore(null, Alone, notice), new OneCluster(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
+            Task<IReadOnlyList<RemoteClusterReport>> Alone(CancellationToken _) => Task.FromResult<IReadOnlyList<RemoteClusterReport>>([]);
+            var notice = new BootstrapNotice(_ => { }, NullLogger.Instance);
+            var bootstrap = new OrleansBootstrap(
+                databases, places, options, new OrleansRestore(null, Alone, notice),
+                new OneCluster(Alone, notice, TimeProvider.System), new WitnessOptions { Rows = table.Of },
                 TimeProvider.System, NullLogger.Instance);
-            await founding.SettleAsync(CancellationToken.None).WaitAsync(Patience);
+            await bootstrap.SettleAsync(CancellationToken.None).WaitAsync(WaitTimeout);
         }
         Assert.Equal(12, await CountRowsAsync(options));
         await EmptyDatabaseAsync(options.Databases["east"]);
@@ -185,26 +186,26 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     /// </summary>
     private static async Task PutAsync(TestSilo silo, string value)
     {
-        using var patience = new CancellationTokenSource(Patience);
-        CommandAnswer answer;
+        using var timeout = new CancellationTokenSource(WaitTimeout);
+        CommandAnswer response;
         do
         {
-            answer = await silo.Groups.Gateways[0].ExecuteAsync(
-                new Command { PutConfig = new PutConfig { Key = "key", Value = ByteString.CopyFromUtf8(value) } }, patience.Token);
+            response = await silo.Groups.Gateways[0].ExecuteAsync(
+                new Command { PutConfig = new PutConfig { Key = "key", Value = ByteString.CopyFromUtf8(value) } }, timeout.Token);
         }
-        while (answer.Result.Error != ErrorCode.Ok);
+        while (response.Result.Error != ErrorCode.Ok);
     }
 
     private static async Task<string> GetAsync(TestSilo silo)
     {
-        using var patience = new CancellationTokenSource(Patience);
-        QueryAnswer answer;
+        using var timeout = new CancellationTokenSource(WaitTimeout);
+        QueryAnswer response;
         do
         {
-            answer = await silo.Groups.Gateways[0].QueryAsync(new Query { GetConfig = new GetConfig { Key = "key" } }, patience.Token);
+            response = await silo.Groups.Gateways[0].QueryAsync(new Query { GetConfig = new GetConfig { Key = "key" } }, timeout.Token);
         }
-        while (answer.Error != ErrorCode.Ok);
-        return answer.Entries.Single().Value.ToStringUtf8();
+        while (response.Error != ErrorCode.Ok);
+        return response.Entries.Single().Value.ToStringUtf8();
     }
 
     private async Task KeepAsync(OrleansGroupOptions options, string place)

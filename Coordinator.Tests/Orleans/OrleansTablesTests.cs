@@ -18,7 +18,9 @@ namespace Coordinator.Tests.Orleans;
 /// </summary>
 public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<PostgresServer>
 {
-    /// <summary>The query keys in the PostgreSQL scripts of Orleans 10.4.2 for clustering, persistence and reminders.</summary>
+    /// <summary>
+    /// The query keys in the PostgreSQL scripts of Orleans 10.4.2 for clustering, persistence and reminders.
+    /// </summary>
     private static readonly string[] Published =
     [
         "CleanupDefunctSiloEntriesKey", "CleanupDefunctSiloEntryKey", "DeleteMembershipTableEntriesKey", "GatewaysQueryKey",
@@ -54,7 +56,8 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData(false, true, true)]
     [InlineData(false, false, false)]
     [InlineData(true, true, false)]
-    public async Task The_first_server_of_a_new_cluster_decides_whether_the_cluster_uses_automatically_generated_TLS_keys(bool clusterExists, bool wanted, bool expected)
+    public async Task The_first_server_of_a_new_cluster_decides_whether_the_cluster_uses_automatically_generated_TLS_keys(
+        bool clusterExists, bool wanted, bool expected)
     {
         string database = await server.CreateDatabaseAsync();
         await using NpgsqlDataSource tables = OrleansTables.Source(server.ConnectionString(database), application: null);
@@ -71,7 +74,8 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData("Accept", false, "Require")]
     [InlineData("Prefer", false, "Require")]
     [InlineData("Prefer", true, "Prefer")]
-    public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster(string configured, bool clusterExists, string expected)
+    public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster(
+        string configured, bool clusterExists, string expected)
     {
         string connectionString = server.ConnectionString(await server.CreateDatabaseAsync());
         await using NpgsqlDataSource tables = OrleansTables.Source(connectionString, application: null);
@@ -126,7 +130,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
             "SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'coordinator_orleans.OrleansQuery'::regclass", look);
         while (await waits.ExecuteScalarAsync() is 0L)
             await Task.Delay(5);
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         proxy.HoldRequests();
         await ExecuteAsync(connection, "COMMIT");
 

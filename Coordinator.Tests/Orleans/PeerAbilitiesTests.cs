@@ -19,9 +19,9 @@ public sealed class PeerAbilitiesTests
         failed.Avoid.Add("0/2");
         cutOff.Unreached.Add("east");
         earlier.SupportedLevel = FeatureLevels.KnownBefore;
-        SiloFacts?[] told = [able, failed, cutOff, earlier, null];
+        SiloFacts?[] reported = [able, failed, cutOff, earlier, null];
 
-        PeerAbility[] found = [.. told.Select(silo => PeerAbilities.Of(silo, Peer, "east", FeatureLevels.Known))];
+        PeerAbility[] found = [.. reported.Select(silo => PeerAbilities.Of(silo, Peer, "east", FeatureLevels.Known))];
 
         Assert.Equal([PeerAbility.Able, PeerAbility.Tombstone, PeerAbility.NoDatabase, PeerAbility.EarlierProgram, PeerAbility.OtherCluster], found);
         Assert.Equal(found, found.OrderDescending());

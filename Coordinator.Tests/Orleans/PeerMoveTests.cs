@@ -16,7 +16,7 @@ public sealed class PeerMoveTests(PostgresServer server) : SiloScenario(server)
     {
         await UntilAsync(() => Task.FromResult(Running[0].Group.Peers.Count == 3 && Running[0].Group.AllRun), "one silo has all peers");
         CoordinatorClient client = Running[0].Grains.GetCoordinator();
-        await using LockHandle held = await AnswerAsync(() => client.Locks.AcquireAsync("leader", Patience));
+        await using LockHandle held = await RespondAsync(() => client.Locks.AcquireAsync("leader", WaitTimeout));
         using CancellationTokenSource stopping = new();
         List<Task> waits = [];
         foreach (long peer in (long[])[1, 2, 3])

@@ -51,5 +51,5 @@ public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
         [.. (await Running[0].Get<PeerDirectory>().ReadAsync(0)).Keys];
 
     private Task<QueryAnswer> ReadAsync() => Group.Gateway.QueryAsync(
-        new Query { GetConfig = new GetConfig { Key = "kept" } }, CancellationToken.None).WaitAsync(Patience);
+        new Query { GetConfig = new GetConfig { Key = "kept" } }, CancellationToken.None).WaitAsync(WaitTimeout);
 }

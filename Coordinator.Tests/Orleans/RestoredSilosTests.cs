@@ -41,20 +41,20 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         ClusterRestore saved = await SaveAsync("saved");
         OrleansGroupOptions options = await OptionsAsync(isApart);
         TestSilo silo = await StartAsync(options with { Restore = saved });
-        Guid made = await silo.Groups.Founded.WaitAsync(Patience);
+        Guid made = await silo.Groups.Founded.WaitAsync(WaitTimeout);
         Assert.NotEqual(saved.Files[0].Header.ClusterId, made);
         await CheckAsync(silo, "saved");
         CoordinatorException heldBack = await Assert.ThrowsAnyAsync<CoordinatorException>(
-            () => silo.Grains.GetCoordinator().Locks.TryAcquireAsync(Keys[0]).WaitAsync(Patience));
+            () => silo.Grains.GetCoordinator().Locks.TryAcquireAsync(Keys[0]).WaitAsync(WaitTimeout));
         Assert.Equal(ErrorCode.GrantsHeldBack, heldBack.Code);
         long before = saved.Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         Assert.All(await PutAsync(silo, "after"), put => Assert.True(put.Revision > before));
         await StopAsync(silo);
 
-        await RefusedAsync(options with { Restore = saved }, $"An earlier start already restored cluster {made}");
-        await RefusedAsync(options with { Restore = Files }, "and restored group 0 from the file");
+        await RejectedAsync(options with { Restore = saved }, $"An earlier start already restored cluster {made}");
+        await RejectedAsync(options with { Restore = Files }, "and restored group 0 from the file");
         TestSilo again = await StartAsync(options);
-        Assert.Equal(made, await again.Groups.Founded.WaitAsync(Patience));
+        Assert.Equal(made, await again.Groups.Founded.WaitAsync(WaitTimeout));
         await CheckAsync(again, "after");
     }
 
@@ -66,16 +66,16 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansGroupOptions options = await OptionsAsync(isApart);
         OrleansGroupOptions restoring = options with { Restore = Files };
         TestSilo[] silos = await Task.WhenAll(StartAsync(restoring), StartAsync(restoring));
-        Guid[] made = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(Patience);
+        Guid[] made = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(WaitTimeout);
         Assert.Equal(made[0], made[1]);
         await CheckAsync(silos[1], "blue");
 
         TestSilo late = await StartAsync(restoring);
         TestSilo without = await StartAsync(options);
-        Assert.Equal(made[0], await late.Groups.Founded.WaitAsync(Patience));
-        Assert.Equal(made[0], await without.Groups.Founded.WaitAsync(Patience));
-        await RefusedAsync(options with { Restore = Others }, "and restored group 0 from the file");
-        await RefusedAsync(options with { Restore = Files with { Floor = 5 } }, "and restored with --floor 0");
+        Assert.Equal(made[0], await late.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Equal(made[0], await without.Groups.Founded.WaitAsync(WaitTimeout));
+        await RejectedAsync(options with { Restore = Others }, "and restored group 0 from the file");
+        await RejectedAsync(options with { Restore = Files with { Floor = 5 } }, "and restored with --floor 0");
         await CheckAsync(without, "blue");
     }
 
@@ -86,8 +86,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     {
         OrleansGroupOptions options = await OptionsAsync(isApart);
         TestSilo empty = await StartAsync(options);
-        await empty.Groups.Founded.WaitAsync(Patience);
-        await RefusedAsync(options with { Restore = Files }, "and restored nothing");
+        await empty.Groups.Founded.WaitAsync(WaitTimeout);
+        await RejectedAsync(options with { Restore = Files }, "and restored nothing");
         await PutAsync(empty, "kept");
         await CheckAsync(empty, "kept");
     }
@@ -101,12 +101,12 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await UntilAsync(
             () => Task.FromResult(NoticeOf(without)?.Contains("has no peers yet in north, west. Waiting for a server", StringComparison.Ordinal) == true),
             "it says what it waits for");
-        await RefusedAsync(options with { Restore = Others }, "and restored group 0 from the file");
+        await RejectedAsync(options with { Restore = Others }, "and restored group 0 from the file");
         Assert.False(without.Groups.Founded.IsCompleted);
 
         TestSilo with = await StartAsync(options with { Restore = Files });
-        Assert.Equal(begun, await with.Groups.Founded.WaitAsync(Patience));
-        Assert.Equal(begun, await without.Groups.Founded.WaitAsync(Patience));
+        Assert.Equal(begun, await with.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Equal(begun, await without.Groups.Founded.WaitAsync(WaitTimeout));
         await CheckAsync(without, "blue");
         Assert.Null(NoticeOf(without));
         // The cluster must also survive the loss of the database that the restore wrote first.
@@ -114,7 +114,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         await StopAsync(without);
         await DropAsync(options, "east");
         TestSilo again = await StartAsync(options);
-        Assert.Equal(begun, await again.Groups.Founded.WaitAsync(Patience));
+        Assert.Equal(begun, await again.Groups.Founded.WaitAsync(WaitTimeout));
         await CheckAsync(again, "blue");
     }
 
@@ -132,9 +132,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
             Restore = await OrleansRestore.ReadAsync(database, CancellationToken.None),
         };
         Assert.Equal(order, cluster.Restore);
-        List<string?> told = [];
-        IReadOnlyList<FoundElsewhere> others = [new("silo 2", IsBefore: true, Answers: false, ClusterId: null)];
-        OrleansRestore NewStart() => new(Files, _ => Task.FromResult(others), new FoundingNotice(told.Add, NullLogger.Instance));
+        List<string?> reported = [];
+        IReadOnlyList<RemoteClusterReport> others = [new("silo 2", IsBefore: true, Responses: false, ClusterId: null)];
+        OrleansRestore NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapNotice(reported.Add, NullLogger.Instance));
         Task<bool> AgreesAsync(OrleansRestore start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
         // The restored cluster has never had a leader. An earlier start must therefore have crashed, and the restore
@@ -146,10 +146,10 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansRestore start = NewStart();
         Assert.False(await AgreesAsync(start));
         Assert.False(await AgreesAsync(start));
-        Assert.Contains("silo 2, which may be running it, is not responding", Assert.Single(told), StringComparison.Ordinal);
-        others = [others[0] with { Answers = true, ClusterId = clusterId }];
+        Assert.Contains("silo 2, which may be running it, is not responding", Assert.Single(reported), StringComparison.Ordinal);
+        others = [others[0] with { Responses = true, ClusterId = clusterId }];
         Assert.True(await AgreesAsync(start));
-        Assert.Null(told[^1]);
+        Assert.Null(reported[^1]);
         others = [];
         Assert.True(await AgreesAsync(start));
         await Assert.ThrowsAsync<GroupStartException>(() => AgreesAsync(NewStart()));
@@ -197,9 +197,9 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     [Fact]
     public void An_incomplete_set_of_snapshot_files_is_rejected_before_anything_is_created()
     {
-        ArgumentException refused = Assert.Throws<ArgumentException>(
+        ArgumentException rejected = Assert.Throws<ArgumentException>(
             () => (Options() with { Groups = 3, Restore = Files }).Validate());
-        Assert.Contains("group 2 is missing", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("group 2 is missing", rejected.Message, StringComparison.Ordinal);
     }
 
     private static ClusterRestore Of(string colour)
@@ -235,7 +235,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         List<SnapshotFile> files = [];
         foreach (GroupGateway gateway in silo.Groups.Gateways)
         {
-            using SavedGroup saved = await gateway.SaveAsync(gateway.Group, CancellationToken.None).WaitAsync(Patience);
+            using SavedGroup saved = await gateway.SaveAsync(gateway.Group, CancellationToken.None).WaitAsync(WaitTimeout);
             Assert.Equal(ErrorCode.Ok, saved.Error);
             files.Add(Parse(saved.State!));
         }
@@ -279,23 +279,23 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     /// <summary>
     /// Asserts that a silo with these options fails to start, without bootstrapping or joining a cluster.
     /// </summary>
-    private async Task RefusedAsync(OrleansGroupOptions options, string because)
+    private async Task RejectedAsync(OrleansGroupOptions options, string because)
     {
         TestSilo silo = await StartAsync(options);
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains(because, refused.Message, StringComparison.Ordinal);
-        Assert.Equal(refused.Message, NoticeOf(silo));
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains(because, rejected.Message, StringComparison.Ordinal);
+        Assert.Equal(rejected.Message, NoticeOf(silo));
         await StopAsync(silo);
     }
 
     private static string? NoticeOf(TestSilo silo) => silo.Groups.Gateways[^1].GetStatus().Notice;
 
     private Task<ConfigRevision[]> PutAsync(TestSilo silo, string value) => Task.WhenAll(
-        Keys.Select(key => AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
+        Keys.Select(key => RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync(key, value))));
 
     private async Task CheckAsync(TestSilo silo, string value)
     {
         foreach (string key in Keys)
-            Assert.Equal(value, (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
+            Assert.Equal(value, (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync(key)))?.GetString());
     }
 }

@@ -9,7 +9,7 @@ public sealed class SiloConnectionsTests
     [Theory]
     [InlineData(900, false)]
     [InlineData(1_200, true)]
-    public async Task A_closed_connection_is_reported_unless_it_was_only_a_short_probe(int lastsMs, bool isTold)
+    public async Task A_closed_connection_is_reported_unless_it_was_only_a_short_probe(int lastsMs, bool isReported)
     {
         FakeTimeProvider time = new();
         SiloConnections connections = new(time);
@@ -25,7 +25,7 @@ public sealed class SiloConnectionsTests
         Assert.False(nextEnd.IsCompleted);
         await closed.CancelAsync();
 
-        Assert.Equal(isTold, nextEnd.IsCompleted);
+        Assert.Equal(isReported, nextEnd.IsCompleted);
         served.SetResult();
         await serving;
     }

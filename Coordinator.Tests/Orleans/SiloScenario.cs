@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Base class for tests that run the silos of one application in this process, sharing one database.</summary>
 public abstract class SiloScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly List<TestSilo> _silos = [];
     private readonly List<string> _databases = [];
@@ -121,17 +121,17 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     /// <summary>
     /// Retries an idempotent request until it receives a response. A request can time out on a busy machine.
     /// </summary>
-    protected async Task<T> AnswerAsync<T>(Func<Task<T>> ask)
+    protected async Task<T> RespondAsync<T>(Func<Task<T>> ask)
     {
-        T answer = default!;
+        T response = default!;
         await UntilAsync(
             async () =>
             {
-                answer = await ask().WaitAsync(Patience);
+                response = await ask().WaitAsync(WaitTimeout);
                 return true;
             },
             "the request gets a response");
-        return answer;
+        return response;
     }
 
     protected Task UntilAsync(Func<Task<bool>> holds, string what) => UntilAsync(holds, () => what);
@@ -146,7 +146,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         long startedAt = Stopwatch.GetTimestamp();
         while (!await HoldsAsync())
         {
-            if (Stopwatch.GetElapsedTime(startedAt) > Patience)
+            if (Stopwatch.GetElapsedTime(startedAt) > WaitTimeout)
                 Assert.Fail($"Timed out waiting for this condition: {what()}. {string.Join(' ', _silos)}");
             await Task.Delay(20);
         }

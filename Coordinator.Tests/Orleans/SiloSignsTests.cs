@@ -63,7 +63,7 @@ public sealed class SiloSignsTests
         for (; Counts(); counted += Sign)
             _time.Pass(Sign);
         Assert.Equal(TimeSpan.FromSeconds(40), counted);
-        Assert.True(_signs.IsSilent(Other));
+        Assert.True(_signs.IsUnresponsive(Other));
     }
 
     [Fact]
@@ -111,10 +111,10 @@ public sealed class SiloSignsTests
             silo.Services.AddSingleton(_signs);
             silo.Services.AddSingleton(StoredTable.Of(entry));
         });
-        MembershipTableData told = await host.Services.GetRequiredService<IMembershipTable>().ReadAllAsync(CancellationToken.None);
+        MembershipTableData reported = await host.Services.GetRequiredService<IMembershipTable>().ReadAllAsync(CancellationToken.None);
         // Orleans must see only one vote. It terminates a silo that finds both required votes on a membership entry
         // that is not marked dead.
-        Assert.Single(told.Members[0].Item1.SuspectTimes!);
+        Assert.Single(reported.Members[0].Item1.SuspectTimes!);
     }
 
     [Fact]
@@ -123,11 +123,12 @@ public sealed class SiloSignsTests
         _stamp = Now.AddHours(1);
         MembershipEntry stored = Entry();
         stored.HostName = "host somewhere.1.2";
-        MembershipEntry told = Take(stored);
-        Assert.Equal("host", told.HostName);
-        told.Status = MemberStatus.Dead;
-        MembershipEntry written = _signs.Restore(told, Own);
-        Assert.Equal((stored.HostName, _stamp, stored.StartTime, MemberStatus.Dead), (written.HostName, written.IAmAliveTime, written.StartTime, written.Status));
+        MembershipEntry reported = Take(stored);
+        Assert.Equal("host", reported.HostName);
+        reported.Status = MemberStatus.Dead;
+        MembershipEntry written = _signs.Restore(reported, Own);
+        Assert.Equal((stored.HostName, _stamp, stored.StartTime, MemberStatus.Dead),
+            (written.HostName, written.IAmAliveTime, written.StartTime, written.Status));
         Assert.Null(_signs.HasEnded(Other));
     }
 
@@ -214,9 +215,9 @@ public sealed class SiloSignsTests
     /// </summary>
     private bool Counts()
     {
-        MembershipEntry told = Take(Entry());
+        MembershipEntry reported = Take(Entry());
         ClusterMembershipOptions options = new() { IAmAliveTablePublishTimeout = Sign, NumMissedTableIAmAliveLimit = 7 };
-        DateTime last = told.StartTime > told.IAmAliveTime ? told.StartTime : told.IAmAliveTime;
+        DateTime last = reported.StartTime > reported.IAmAliveTime ? reported.StartTime : reported.IAmAliveTime;
         return Now - last <= options.IAmAliveTablePublishTimeout * options.NumMissedTableIAmAliveLimit;
     }
 

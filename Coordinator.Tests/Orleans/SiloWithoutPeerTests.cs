@@ -17,14 +17,14 @@ public sealed class SiloWithoutPeerTests(PostgresServer server) : SiloScenario(s
             "three silos have a peer");
         TestSilo without = Running.Single(silo => silo.Group.Peers.Count == 0);
         CoordinatorClient client = without.Grains.GetCoordinator();
-        using var stopping = new CancellationTokenSource(Patience);
+        using var stopping = new CancellationTokenSource(WaitTimeout);
         ConfigRevision before = await client.Configuration.PutAsync("setting", "before", cancellationToken: stopping.Token);
         await using IAsyncEnumerator<ConfigUpdate> updates = client.Configuration
             .WatchAsync("setting", new WatchOptions { FromRevision = before.Revision }, stopping.Token).GetAsyncEnumerator(stopping.Token);
         Assert.Equal("before", await NextAsync(updates));
         foreach (long leader in (long[])[1, 2, 3])
         {
-            Assert.Equal(leader, (await client.Cluster.TransferLeadershipAsync(leader).WaitAsync(Patience)).LeaderPeerId);
+            Assert.Equal(leader, (await client.Cluster.TransferLeadershipAsync(leader).WaitAsync(WaitTimeout)).LeaderPeerId);
             await client.Configuration.PutAsync("setting", $"{leader} leads", cancellationToken: stopping.Token);
             Assert.Equal($"{leader} leads", await NextAsync(updates));
         }

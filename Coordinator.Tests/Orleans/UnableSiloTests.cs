@@ -18,7 +18,7 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
     {
         await SharedAsync();
         TestSilo unable = await StartAsync(Options() with { Groups = 2 });
-        await Assert.ThrowsAsync<GroupStartException>(() => unable.Groups.Founded.WaitAsync(Patience));
+        await Assert.ThrowsAsync<GroupStartException>(() => unable.Groups.Founded.WaitAsync(WaitTimeout));
         // Stopping this silo forces its peers to be placed again. The misconfigured silo would normally be chosen,
         // because it hosts the fewest peers.
         await StopAsync(Running[1]);
@@ -32,7 +32,7 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         await SharedAsync();
         OrleansGroupOptions options = Options();
         TestSilo earlier = await StartAsync(options with { Replica = options.Replica with { SupportedLevel = FeatureLevels.KnownBefore } });
-        await earlier.Groups.Founded.WaitAsync(Patience);
+        await earlier.Groups.Founded.WaitAsync(WaitTimeout);
         await StopAsync(Running[1]);
         OrleansGroup first = Running[0].Group;
         await UntilAsync(() => Task.FromResult(first.Peers.Count == 3 && first.AllRun), "the first silo has all peers");
@@ -71,7 +71,7 @@ public sealed class UnreachedDatabaseTests(PostgresServer server) : SiloScenario
         // No server listens on this port.
         string nowhere = new NpgsqlConnectionStringBuilder(options.Databases["west"]) { Port = 1 }.ConnectionString;
         TestSilo second = await StartAsync(options with { Databases = new Dictionary<string, string>(options.Databases) { ["west"] = nowhere } });
-        await second.Groups.Founded.WaitAsync(Patience);
+        await second.Groups.Founded.WaitAsync(WaitTimeout);
         TestSilo third = await StartAsync(options);
         await UntilAsync(() => Task.FromResult(third.Group.Peers.Count == 1 && third.Group.AllRun), "the third silo has a peer");
         await StopAsync(third);

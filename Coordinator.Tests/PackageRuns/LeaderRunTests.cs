@@ -21,7 +21,7 @@ namespace Coordinator.Tests.PackageRuns;
 public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
     private const int Workers = 5;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly PostgresServer _server = new();
     private readonly SiloHome _home = new();
@@ -94,7 +94,8 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
             }
             seconds.Sort();
             output.WriteLine(
-                $"leader: {times} times {name}: the next leader took over after {seconds[seconds.Count / 2]:F2} s (median), {seconds[^1]:F2} s (worst); the limit is {promised.TotalSeconds:F0} s");
+                $"leader: {times} times {name}: the next leader took over after {seconds[seconds.Count / 2]:F2} s (median), "
+                + $"{seconds[^1]:F2} s (worst); the limit is {promised.TotalSeconds:F0} s");
             if (seconds[^1] >= promised.TotalSeconds)
                 late.Add($"{name}: {seconds[^1]:F2} s");
         }
@@ -128,7 +129,7 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
     {
         while (true)
         {
-            Assert.True(_events.TryTake(out Event? one, Patience), $"No \"{kind}\" event occurred within {Patience}.");
+            Assert.True(_events.TryTake(out Event? one, WaitTimeout), $"No \"{kind}\" event occurred within {WaitTimeout}.");
             _seen[one.Kind] = _seen.GetValueOrDefault(one.Kind) + 1;
             if (one.Kind == kind)
                 return one;
@@ -137,9 +138,9 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
 
     private async Task UntilAcceptedAsync(long token)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (await QueryAsync($"SELECT count(*) FROM accepted WHERE token = {token}") == 0)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 
     private async Task AssertOneAtATimeAsync()
@@ -151,7 +152,10 @@ public sealed class LeaderRunTests(ITestOutputHelper output) : IAsyncLifetime, I
         while (_events.TryTake(out Event? one))
             _seen[one.Kind] = _seen.GetValueOrDefault(one.Kind) + 1;
         output.WriteLine(
-            $"leader: {accepted} writes of {await QueryAsync("SELECT count(DISTINCT token) FROM accepted")} leaders accepted, {stale} from a former leader after a write of its successor; " + $"the fence rejected {_seen.GetValueOrDefault("refused")} former leaders, and {_seen.GetValueOrDefault("ended")} open transactions of paused leaders were terminated");
+            $"leader: {accepted} writes of {await QueryAsync("SELECT count(DISTINCT token) FROM accepted")} leaders accepted, "
+            + $"{stale} from a former leader after a write of its successor; "
+            + $"the fence rejected {_seen.GetValueOrDefault("refused")} former leaders, and {_seen.GetValueOrDefault("ended")} "
+            + $"open transactions of paused leaders were terminated");
         Assert.Equal((0, 0), (stale, shared));
     }
 

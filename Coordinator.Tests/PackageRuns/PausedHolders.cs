@@ -25,10 +25,10 @@ internal static class PausedHolders
         LockHandle[] held = await AcquireAsync(silo, count);
         Console.Out.WriteLine("held");
         Console.In.ReadLine();
-        int[] accepted = new int[GuardedOrders.Guards.Length], refused = new int[GuardedOrders.Guards.Length];
-        await WriteAllAsync(orders, held, "stale", (guard, isAccepted) => Interlocked.Increment(ref (isAccepted ? accepted : refused)[guard]));
+        int[] accepted = new int[GuardedOrders.Guards.Length], rejected = new int[GuardedOrders.Guards.Length];
+        await WriteAllAsync(orders, held, "stale", (guard, isAccepted) => Interlocked.Increment(ref (isAccepted ? accepted : rejected)[guard]));
         Console.Out.WriteLine($"accepted {string.Join(' ', accepted)}");
-        Console.Out.WriteLine($"refused {string.Join(' ', refused)}");
+        Console.Out.WriteLine($"refused {string.Join(' ', rejected)}");
     }
 
     /// <summary>
@@ -44,13 +44,13 @@ internal static class PausedHolders
     }
 
     /// <summary>Writes every order with the fencing token of its lock.</summary>
-    /// <param name="tell">
+    /// <param name="report">
     /// A callback that receives the index of the fencing technique in <see cref="GuardedOrders.Guards"/> and whether
     /// the write was accepted.
     /// </param>
-    public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> tell) => Parallel.ForEachAsync(
+    public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> report) => Parallel.ForEachAsync(
         Enumerable.Range(0, held.Length), new ParallelOptions { MaxDegreeOfParallelism = Writers },
-        async (id, _) => tell(
+        async (id, _) => report(
             // The writer assumes that it holds the lock, even if its client has already detected the loss.
             id % GuardedOrders.Guards.Length, await orders.WriteAsync(id, new HeldLock(held[id].FencingToken, held[id].Name), state)));
 }

@@ -40,9 +40,9 @@ public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 
             paused.Write("go on");
             UnixSignals.Send(paused.Pid, UnixSignal.Continue);
-            string[] stale = (await paused.ReadAsync("accepted ")).Split(' ')[1..], refused = (await paused.ReadAsync("refused ")).Split(' ')[1..];
+            string[] stale = (await paused.ReadAsync("accepted ")).Split(' ')[1..], rejected = (await paused.ReadAsync("refused ")).Split(' ')[1..];
             for (int guard = 0; guard < GuardedOrders.Guards.Length; guard++)
-                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {refused[guard]} writes of paused holders rejected, {stale[guard]} accepted");
+                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {rejected[guard]} writes of paused holders rejected, {stale[guard]} accepted");
             Assert.All(stale, one => Assert.Equal("0", one));
             Assert.Equal(count, await orders.CountAsync("next"));
         }

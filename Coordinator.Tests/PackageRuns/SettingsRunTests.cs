@@ -49,7 +49,8 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
                 seconds.AddRange(await ChangeAsync(client, change));
             seconds.Sort();
             output.WriteLine(
-                $"settings: {changes} changes in {Processes} processes: received after {seconds[seconds.Count / 2] * 1000:F0} ms (median), {seconds[^1] * 1000:F0} ms (worst of {seconds.Count})");
+                $"settings: {changes} changes in {Processes} processes: received after {seconds[seconds.Count / 2] * 1000:F0} ms (median), "
+                + $"{seconds[^1] * 1000:F0} ms (worst of {seconds.Count})");
 
             await silo.StopAsync();
             await Task.Delay(Outage);
@@ -58,7 +59,9 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             silo = SiloProcess.Start(home);
             await silo.ReadyAsync();
             List<double> caughtUp = await ChangeAsync(client, changes + 1);
-            output.WriteLine($"settings: the service was unavailable for {Outage.TotalSeconds} s; all processes kept their values and received the next change within {caughtUp.Max():F1} s");
+            output.WriteLine(
+                $"settings: the service was unavailable for {Outage.TotalSeconds} s; all processes kept their values and "
+                + $"received the next change within {caughtUp.Max():F1} s");
 
             await silo.StopAsync();
             foreach (UserProcess follower in _followers)
@@ -69,7 +72,8 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
             silo = SiloProcess.Start(home);
             await silo.ReadyAsync();
             caughtUp = await ChangeAsync(client, changes + 2);
-            output.WriteLine($"settings: {Processes} processes started from their copies; after the service restarted, all received a change within {caughtUp.Max():F1} s");
+            output.WriteLine(
+                $"settings: {Processes} processes started from their copies; after the service restarted, all received a change within {caughtUp.Max():F1} s");
             Assert.True(seconds[^1] < Promised.TotalSeconds, $"A change took {seconds[^1]:F2} s to reach all processes.");
         }
         finally
@@ -94,10 +98,10 @@ public sealed class SettingsRunTests(ITestOutputHelper output) : IDisposable
     {
         long startedAt = Stopwatch.GetTimestamp();
         await client.Configuration.PutAsync(SettingsFollower.Key, $"{value}");
-        string[] told = await Task.WhenAll(_followers.Select(follower => follower.ReadAsync($"changed {value} ")));
+        string[] reported = await Task.WhenAll(_followers.Select(follower => follower.ReadAsync($"changed {value} ")));
         // Timestamps from different processes are comparable, because all processes on a machine share one monotonic
         // clock.
-        return [.. told.Select(line => Stopwatch.GetElapsedTime(startedAt, long.Parse(line.Split(' ')[2], CultureInfo.InvariantCulture)).TotalSeconds)];
+        return [.. reported.Select(line => Stopwatch.GetElapsedTime(startedAt, long.Parse(line.Split(' ')[2], CultureInfo.InvariantCulture)).TotalSeconds)];
     }
 
     private async Task AssertAllHaveAsync(int value)

@@ -43,10 +43,10 @@ public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenar
 
         await StartAgainAsync(options);
         PeerLoop altered = Group.Peers.Single(peer => peer.Peer == AlteredPeer.Peer);
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (altered.Status.Service is ServiceState.Running or ServiceState.Suspended or ServiceState.Comparing)
         {
-            patience.Token.ThrowIfCancellationRequested();
+            timeout.Token.ThrowIfCancellationRequested();
             await TryPutAsync("more");
         }
 
@@ -137,8 +137,8 @@ public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenar
 
     private async Task PutInTheEndAsync(string key)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while ((await TryPutAsync(key)).Result.Error != ErrorCode.Ok)
-            patience.Token.ThrowIfCancellationRequested();
+            timeout.Token.ThrowIfCancellationRequested();
     }
 }

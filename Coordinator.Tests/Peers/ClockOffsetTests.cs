@@ -15,9 +15,9 @@ public sealed class ClockOffsetTests
     [InlineData(14, 2, true)]
     [InlineData(9.5, -0.5, false)]
     [InlineData(7, -3, true)]
-    public void A_slow_response_is_not_mistaken_for_a_clock_offset(double told, double offset, bool isAlarming)
+    public void A_slow_response_is_not_mistaken_for_a_clock_offset(double reported, double offset, bool isAlarming)
     {
-        TimeSpan found = ClockOffset.AtLeast(At(10), At(told), At(12));
+        TimeSpan found = ClockOffset.AtLeast(At(10), At(reported), At(12));
         Assert.Equal(TimeSpan.FromSeconds(offset), found);
         Assert.Equal(isAlarming, ClockOffset.IsAlarming(found));
     }

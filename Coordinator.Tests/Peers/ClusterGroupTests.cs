@@ -17,7 +17,7 @@ namespace Coordinator.Tests.Peers;
 /// </summary>
 public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     // A long election timeout keeps the leader stable during a test.
     private readonly SilosInMemory _silos = new(server) { ElectionTicks = 50 };
@@ -48,14 +48,14 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         _silos.Lose = (from, envelope) => from == "c" || envelope.Message.To == own;
         await _silos.StartAsync("c");
         GroupGateway gateway = _silos["c"].Gateway;
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (!gateway.IsReady)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
         Assert.False(gateway.HasTakenPart());
 
         _silos.Lose = (_, _) => false;
         while (!gateway.HasTakenPart())
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 
     [Fact]
@@ -74,9 +74,9 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_after_a_restart()
     {
         // The bootstrapping silo stores the cluster. All silos stop before any other silo learns of it.
-        _silos.TellOfClusterOnly("a");
+        _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid founded = await _silos.Joined("a").WaitAsync(Patience);
+        Guid bootstrapped = await _silos.Joined("a").WaitAsync(WaitTimeout);
         Assert.False(_silos.Joined("b").IsCompleted);
         await _silos.StopAsync(SilosInMemory.Ids);
         _silos.Interfere = (_, _, _) => null;
@@ -85,32 +85,32 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await NoticeAsync("b", "Waiting for: a");
         await _silos.StopAsync("c");
         await _silos.StartAsync("a");
-        Assert.Equal(founded, await _silos.Joined("b").WaitAsync(Patience));
+        Assert.Equal(bootstrapped, await _silos.Joined("b").WaitAsync(WaitTimeout));
         await PutAsync("a", "with two");
         // The last silo learns of the cluster from a silo that did not bootstrap it.
         await _silos.StopAsync("a");
         await _silos.StartAsync("c");
-        Assert.Equal(founded, await _silos.Joined("c").WaitAsync(Patience));
+        Assert.Equal(bootstrapped, await _silos.Joined("c").WaitAsync(WaitTimeout));
         await PutAsync("c", "with the other two");
     }
 
     [Fact]
     public async Task A_silo_that_lost_its_database_bootstraps_again_only_if_no_other_silo_knows_the_cluster()
     {
-        _silos.TellOfClusterOnly("a");
+        _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid forgotten = await _silos.Joined("a").WaitAsync(Patience);
+        Guid forgotten = await _silos.Joined("a").WaitAsync(WaitTimeout);
         await _silos.StopAsync(SilosInMemory.Ids);
         await _silos.LoseDatabaseAsync("a");
         _silos.Interfere = (_, _, _) => null;
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid founded = await OneClusterAsync();
-        Assert.NotEqual(forgotten, founded);
+        Guid bootstrapped = await OneClusterAsync();
+        Assert.NotEqual(forgotten, bootstrapped);
 
         await _silos.StopAsync("a");
         await _silos.LoseDatabaseAsync("a");
         await _silos.StartAsync("a");
-        Assert.Equal(founded, await _silos.Joined("a").WaitAsync(Patience));
+        Assert.Equal(bootstrapped, await _silos.Joined("a").WaitAsync(WaitTimeout));
         Assert.Empty(_silos["a"].Peers);
         await NoticeAsync("a", "is lost");
         await PutAsync("a", "through the others");
@@ -144,8 +144,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
             embedded, TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None))
         {
         }
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("a"));
-        Assert.Contains("embedded host", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("a"));
+        Assert.Contains("embedded host", rejected.Message, StringComparison.Ordinal);
 
         await using (await _silos.OpenAsync("b"))
         {
@@ -154,9 +154,9 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         {
             Database = new PeerDatabaseOptions { ConnectionString = server.ConnectionString(await _silos.DatabaseOfAsync("b")) },
         };
-        refused = await Assert.ThrowsAsync<GroupStartException>(() => SiloGroups.StartAsync(
+        rejected = await Assert.ThrowsAsync<GroupStartException>(() => SiloGroups.StartAsync(
             embedded, TimeProvider.System, NullLoggerFactory.Instance, CancellationToken.None));
-        Assert.Contains("server b", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("server b", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -170,10 +170,10 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         _silos.Interfere = (own, _, request) => own == other && request.Command is not null
             ? SilosInMemory.Failure(Interlocked.Increment(ref asked) <= 2 ? ErrorCode.NoQuorum : ErrorCode.OutcomeUnknown)
             : null;
-        CommandAnswer answer = await TryPutAsync(other, "once").WaitAsync(Patience);
-        Assert.Equal(ErrorCode.OutcomeUnknown, answer.Result.Error);
+        CommandAnswer response = await TryPutAsync(other, "once").WaitAsync(WaitTimeout);
+        Assert.Equal(ErrorCode.OutcomeUnknown, response.Result.Error);
         Assert.Equal(3, asked);
-        Assert.Equal($"http://{leader}", answer.LeaderHint);
+        Assert.Equal($"http://{leader}", response.LeaderHint);
     }
 
     [Fact]
@@ -187,10 +187,10 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
             ? new ForwardedAnswer { Command = new CommandAnswer { Result = new CommandResult { Error = ErrorCode.InvalidRequest } }, Last = true }
             : null;
         AcquireLock upgradeable = new() { Name = "x", Shared = true, Upgrade = true, Upgradeable = true };
-        CommandAnswer answer = await _silos[other].Gateway
-            .ExecuteAsync(new Command { SessionId = 1, AcquireLock = upgradeable }, CancellationToken.None).WaitAsync(Patience);
-        Assert.Equal(ErrorCode.MemberNotUpgraded, answer.Result.Error);
-        Assert.Equal(ErrorCode.InvalidRequest, (await TryPutAsync(other, "as ever").WaitAsync(Patience)).Result.Error);
+        CommandAnswer response = await _silos[other].Gateway
+            .ExecuteAsync(new Command { SessionId = 1, AcquireLock = upgradeable }, CancellationToken.None).WaitAsync(WaitTimeout);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, response.Result.Error);
+        Assert.Equal(ErrorCode.InvalidRequest, (await TryPutAsync(other, "as ever").WaitAsync(WaitTimeout)).Result.Error);
     }
 
     [Fact]
@@ -200,9 +200,9 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await OneClusterAsync();
         await PutAsync("a", "before");
         (_, string other) = await LeaderAndOtherAsync();
-        ForwardedAnswer answer = await _silos[other].AnswerAsync(
+        ForwardedAnswer response = await _silos[other].RespondAsync(
             new ForwardedRequest { Command = Put("forwarded") }, CancellationToken.None);
-        Assert.Equal(ErrorCode.NotLeader, answer.Command.Result.Error);
+        Assert.Equal(ErrorCode.NotLeader, response.Command.Result.Error);
     }
 
     [Fact]
@@ -211,14 +211,14 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
         await _silos.StopAsync("a", "b");
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (_silos["c"].Gateway.IsReady || _silos["c"].Gateway.Leader() is not null)
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
 
-        ForwardedAnswer answer = await _silos["c"].AnswerAsync(
-            new ForwardedRequest { Cluster = new ClusterRequest { TransferLeadership = new TransferLeadership() } }, patience.Token);
+        ForwardedAnswer response = await _silos["c"].RespondAsync(
+            new ForwardedRequest { Cluster = new ClusterRequest { TransferLeadership = new TransferLeadership() } }, timeout.Token);
 
-        Assert.Equal(ErrorCode.NotLeader, answer.Cluster.Error);
+        Assert.Equal(ErrorCode.NotLeader, response.Cluster.Error);
     }
 
     [Fact]
@@ -238,7 +238,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await PutAsync("c", "after");
         Assert.True(receiver.Status.Term < later);
         _silos["c"].Received("a", heartbeat);
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (receiver.Status.Term < later)
             await Task.Delay(20, limit.Token);
     }
@@ -255,22 +255,22 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
                 CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(new byte[16]), TtlUs = 60_000_000 },
             },
             CancellationToken.None);
-        using var leaving = new CancellationTokenSource(Patience);
+        using var leaving = new CancellationTokenSource(WaitTimeout);
         var watch = new Watch { Config = new WatchConfig { Key = "key", FromRevision = created.Position.Revision + 1 } };
-        var told = new List<Task>();
+        var reported = new List<Task>();
         foreach (string silo in SilosInMemory.Ids)
         {
             var ended = new TaskCompletionSource();
             _silos[silo].Gateway.OnSessionEnded(created.Result.SessionId, _ => ended.SetResult());
-            told.Add(ended.Task);
-            told.Add(_silos[silo].Gateway.WatchAsync(watch, leaving.Token)
+            reported.Add(ended.Task);
+            reported.Add(_silos[silo].Gateway.WatchAsync(watch, leaving.Token)
                 .FirstAsync(page => page.Events.Count > 0, leaving.Token).AsTask());
         }
         await PutAsync("b", "after");
         await _silos["c"].Gateway.ExecuteAsync(
             new Command { SessionId = created.Result.SessionId, RequestId = 1, EndSession = new EndSession() },
             CancellationToken.None);
-        await Task.WhenAll(told).WaitAsync(Patience);
+        await Task.WhenAll(reported).WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -282,11 +282,11 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         await _silos.StopAsync("c");
         await _silos.LoseDatabaseAsync("c");
         await _silos.StartAsync("c");
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         Assert.Empty(_silos["c"].Peers);
         await PutAsync("a", "before");
 
-        using var leaving = new CancellationTokenSource(Patience);
+        using var leaving = new CancellationTokenSource(WaitTimeout);
         await using IAsyncEnumerator<WatchPage> pages = _silos["c"].Gateway
             .WatchAsync(new Watch { Config = new WatchConfig { Key = "key" } }, leaving.Token).GetAsyncEnumerator(leaving.Token);
         Assert.True(await pages.MoveNextAsync());
@@ -325,7 +325,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
             CreateSession = new CreateSession { TtlUs = 600_000_000, Nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray()) },
         })).SessionId));
         var put = new PutJob { Name = "job", Schedule = "@daily" };
-        CommandResult[] scheduled = await Task.WhenAll(SilosInMemory.Ids.Select((id, i) => ExecuteAsync(id, new Command { SessionId = sessions[i], PutJob = put })));
+        CommandResult[] scheduled =
+            await Task.WhenAll(SilosInMemory.Ids.Select((id, i) => ExecuteAsync(id, new Command { SessionId = sessions[i], PutJob = put })));
         long version = Assert.Single(scheduled.Select(result => result.Token).Distinct());
         QueryAnswer known = await SilosInMemory.QueryAsync(_silos["a"].Gateway, new Query { ListJobs = new ListJobs { Name = "job" } });
         long putAtMs = known.Jobs[0].DueAfterUnixMs;
@@ -340,7 +341,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         Assert.Equal([ErrorCode.Ok, ErrorCode.RunAlreadyStarted, ErrorCode.RunAlreadyStarted], started.Order());
         foreach ((string id, long session) in SilosInMemory.Ids.Zip(sessions))
         {
-            await foreach (WatchPage page in _silos[id].Gateway.WatchAsync(new Watch { Jobs = new ObserveJobs { SessionId = session } }, CancellationToken.None))
+            await foreach (WatchPage page in _silos[id].Gateway.WatchAsync(
+                new Watch { Jobs = new ObserveJobs { SessionId = session } }, CancellationToken.None))
             {
                 Assert.Equal(putAtMs + 1, Assert.Single(page.Jobs).Run.DueUnixMs);
                 break;
@@ -360,21 +362,21 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
 
     private async Task<Guid> OneClusterAsync()
     {
-        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(Patience);
+        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(WaitTimeout);
         Assert.Single(joined.Distinct());
         return joined[0];
     }
 
     private async Task NoticeAsync(string silo, string text)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (_silos[silo].Gateway.GetStatus().Notice?.Contains(text, StringComparison.Ordinal) != true)
             await Task.Delay(20, limit.Token);
     }
 
     private async Task<(string Leader, string Other)> LeaderAndOtherAsync()
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
             long leader = _silos["b"].Gateway.GetStatus().LeaderId;
@@ -389,8 +391,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
 
     private async Task PutAsync(string silo, string value)
     {
-        CommandAnswer answer = await SilosInMemory.ExecuteAsync(_silos[silo].Gateway, Put(value));
-        Assert.Equal(ErrorCode.Ok, answer.Result.Error);
+        CommandAnswer response = await SilosInMemory.ExecuteAsync(_silos[silo].Gateway, Put(value));
+        Assert.Equal(ErrorCode.Ok, response.Result.Error);
         foreach (string other in SilosInMemory.Ids)
         {
             if (!_silos.IsUp(other))

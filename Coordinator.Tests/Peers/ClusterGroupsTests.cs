@@ -14,7 +14,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
 {
     private const int Groups = 3;
     private const int LeaderSpread = 3045;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SilosInMemory _silos = new(server)
     {
@@ -38,7 +38,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StopAsync("b");
         await PutAllAsync("c", "without b");
         await _silos.StartAsync("b");
-        await _silos.Joined("b").WaitAsync(Patience);
+        await _silos.Joined("b").WaitAsync(WaitTimeout);
         await SpreadAsync("b");
         await PutAllAsync("b", "with b");
     }
@@ -49,9 +49,9 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         _silos.SecretKey = silo => silo == "b" ? 7u : 0;
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (_silos.On("a").Gateways[0].SecretKeys().Count == 0)
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
         Assert.Equal([new SiloSecretKey("b", 7)], _silos.On("a").Gateways[0].SecretKeys());
         Assert.Empty(_silos.On("b").Gateways[0].SecretKeys());
     }
@@ -61,18 +61,18 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
-        SiloReport told = new() { Program = "1.2.3", Warnings = { new SiloWarning { Code = "DiskNearlyFull", Detail = "1 GiB is free." } } };
-        using CancellationTokenSource patience = new(Patience);
-        await UntilToldAsync(report => report is { Program.Length: > 0, Warnings.Count: 0 });
-        _silos.On("b").Tell(told);
-        await UntilToldAsync(told.Equals);
-        _silos.On("b").Tell(new SiloReport { Program = "1.2.3" });
-        await UntilToldAsync(report => report?.Warnings.Count == 0);
+        SiloReport reported = new() { Program = "1.2.3", Warnings = { new SiloWarning { Code = "DiskNearlyFull", Detail = "1 GiB is free." } } };
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        await UntilReportedAsync(report => report is { Program.Length: > 0, Warnings.Count: 0 });
+        _silos.On("b").Notify(reported);
+        await UntilReportedAsync(reported.Equals);
+        _silos.On("b").Notify(new SiloReport { Program = "1.2.3" });
+        await UntilReportedAsync(report => report?.Warnings.Count == 0);
 
-        async Task UntilToldAsync(Predicate<SiloReport?> isSo)
+        async Task UntilReportedAsync(Predicate<SiloReport?> isSo)
         {
             while (!isSo(_silos.On("a").Gateways[0].GetStatus().Silos.Single(silo => silo.SiloId == "b").Report))
-                await Task.Delay(20, patience.Token);
+                await Task.Delay(20, timeout.Token);
         }
     }
 
@@ -93,20 +93,20 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         Assert.All(_silos.On("a").Gateways, gateway => Assert.Equal("a", LeaderOf(gateway)));
 
         await _silos.StartAsync("c");
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         await SpreadAsync("a");
     }
 
     [Fact]
     public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_all_groups_after_a_restart()
     {
-        _silos.TellOfClusterOnly("a");
+        _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid founded = await _silos.Joined("a").WaitAsync(Patience);
+        Guid bootstrapped = await _silos.Joined("a").WaitAsync(WaitTimeout);
         await _silos.StopAsync(SilosInMemory.Ids);
         _silos.Interfere = (_, _, _) => null;
         await _silos.StartAsync(SilosInMemory.Ids);
-        Assert.Equal(founded, await OneClusterAsync());
+        Assert.Equal(bootstrapped, await OneClusterAsync());
         await PutAllAsync("c", "founded");
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -126,15 +126,15 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await _silos.StopAsync("c");
         await _silos.LoseDatabaseAsync("c");
         await _silos.StartAsync("c");
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         Assert.All(_silos.On("c").Groups, group => Assert.Empty(group.Peers));
         // Replace the lost peers of all groups concurrently. One of these replacements also registers the silo's new
         // database with the cluster.
-        await Task.WhenAll(Enumerable.Range(0, Groups).Select(ReplaceAsync)).WaitAsync(Patience);
+        await Task.WhenAll(Enumerable.Range(0, Groups).Select(ReplaceAsync)).WaitAsync(WaitTimeout);
         await UntilAsync(() => _silos.On("a").Gateways.All(gateway => gateway.GetStatus() is { VotersCaughtUp: 3, Peers.Count: 3 }));
         await _silos.StopAsync("c");
         await _silos.StartAsync("c");
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         Assert.All(_silos.On("c").Groups, group => Assert.Single(group.Peers));
     }
 
@@ -143,7 +143,8 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         _silos.Groups = silo => silo == "c" ? 4 : Groups;
         await _silos.StartAsync(SilosInMemory.Ids);
-        await UntilAsync(() => _silos["a"].Gateway.GetStatus().Notice?.Contains("Server c is configured with Coordinator:Groups = 4", StringComparison.Ordinal) == true);
+        await UntilAsync(() => _silos["a"].Gateway.GetStatus()
+            .Notice?.Contains("Server c is configured with Coordinator:Groups = 4", StringComparison.Ordinal) == true);
         Assert.All(SilosInMemory.Ids, silo => Assert.False(_silos.Joined(silo).IsCompleted));
     }
 
@@ -154,14 +155,14 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
         await OneClusterAsync();
         await _silos.StopAsync("c");
         _silos.Groups = silo => silo == "c" ? 4 : Groups;
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
-        Assert.Contains("created with 3 groups", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
+        Assert.Contains("created with 3 groups", rejected.Message, StringComparison.Ordinal);
 
         // With an empty database, the silo also fails as soon as it learns of the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
         await _silos.StartAsync("c");
-        refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined("c").WaitAsync(Patience));
-        Assert.Contains("created with 3 groups", refused.Message, StringComparison.Ordinal);
+        rejected = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined("c").WaitAsync(WaitTimeout));
+        Assert.Contains("created with 3 groups", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -169,14 +170,14 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
-        ForwardedAnswer answer = await _silos.On("a").AnswerAsync(
+        ForwardedAnswer response = await _silos.On("a").AnswerAsync(
             new ForwardedRequest { Group = Groups, Command = Put(0, "x") }, CancellationToken.None);
-        Assert.Equal(ErrorCode.InvalidRequest, answer.Failure.Code);
+        Assert.Equal(ErrorCode.InvalidRequest, response.Failure.Code);
     }
 
     private async Task ReplaceAsync(int group)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         var nonce = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
         while (true)
         {
@@ -185,17 +186,17 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
                 Group = group,
                 AddPeer = new GrowGroup { Nonce = nonce, Silo = "c", Replaces = 3 },
             };
-            ClusterAnswer answer = await _silos.On("a").Gateways[group].AdministerAsync(request, limit.Token);
-            if (answer.Error == ErrorCode.Ok)
+            ClusterAnswer response = await _silos.On("a").Gateways[group].AdministerAsync(request, limit.Token);
+            if (response.Error == ErrorCode.Ok)
                 return;
-            Assert.True(PeerChangeErrors.IsRetryable(answer.Error), $"{answer.Error}: {answer.Message}");
+            Assert.True(PeerChangeErrors.IsRetryable(response.Error), $"{response.Error}: {response.Message}");
             await Task.Delay(50, limit.Token);
         }
     }
 
     private async Task<Guid> OneClusterAsync()
     {
-        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(Patience);
+        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(WaitTimeout);
         return Assert.Single(joined.Distinct());
     }
 
@@ -218,7 +219,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
             Group = status.Group,
             TransferLeadership = new TransferLeadership { ToPeerId = status.Peers.Single(peer => peer.Silo == silo).PeerId },
         };
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (LeaderOf(gateway) != silo)
         {
             await gateway.AdministerAsync(request.Clone(), limit.Token);
@@ -230,9 +231,9 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     {
         for (int group = 0; group < Groups; group++)
         {
-            CommandAnswer answer = await SilosInMemory.ExecuteAsync(_silos.On(silo).Gateways[group], Put(group, value));
-            Assert.Equal(ErrorCode.Ok, answer.Result.Error);
-            Assert.Equal(group, answer.Position.Group);
+            CommandAnswer response = await SilosInMemory.ExecuteAsync(_silos.On(silo).Gateways[group], Put(group, value));
+            Assert.Equal(ErrorCode.Ok, response.Result.Error);
+            Assert.Equal(group, response.Position.Group);
         }
     }
 
@@ -243,7 +244,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
 
     private static async Task UntilAsync(Func<bool> condition)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (!condition())
             await Task.Delay(20, limit.Token);
     }

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Peers;
 /// </summary>
 public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SilosInMemory _silos = new(server);
 
@@ -19,7 +19,7 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
-            await _silos.Joined(silo).WaitAsync(Patience);
+            await _silos.Joined(silo).WaitAsync(WaitTimeout);
     }
 
     public async Task DisposeAsync() => await _silos.EndAsync();
@@ -45,7 +45,7 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
         await _silos.StopAsync(follower);
         await PutAsync(SilosInMemory.Ids.First(silo => silo != follower), "without one");
         await _silos.StartAsync(follower);
-        await _silos.Joined(follower).WaitAsync(Patience);
+        await _silos.Joined(follower).WaitAsync(WaitTimeout);
 
         await SleepAsync(SilosInMemory.Ids);
         Assert.Single(SilosInMemory.Ids.Select(silo => PeerOf(silo).Status.AppliedIndex).Distinct());
@@ -59,15 +59,15 @@ public sealed class ClusterRestTests(PostgresServer server) : IClassFixture<Post
 
     private async Task PutAsync(string silo, string key)
     {
-        CommandAnswer answer = await SilosInMemory.ExecuteAsync(
+        CommandAnswer response = await SilosInMemory.ExecuteAsync(
             _silos[silo].Gateway, new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } });
-        Assert.Equal(ErrorCode.Ok, answer.Result.Error);
+        Assert.Equal(ErrorCode.Ok, response.Result.Error);
     }
 
     private static async Task UntilAsync(Func<bool> condition)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (!condition())
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 }

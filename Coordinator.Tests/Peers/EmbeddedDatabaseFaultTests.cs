@@ -19,42 +19,42 @@ public sealed class EmbeddedDatabaseFaultTests(PostgresServer server) : SharedDa
         await PutAsync();
         await RestAsync();
         await StopAsync();
-        string[] known = Directory.GetFiles(WitnessFolder);
-        string otherFolder = Directory.CreateDirectory(Path.Combine(WitnessFolder, "other")).FullName;
+        string[] known = Directory.GetFiles(DurabilityMarkerFolder);
+        string otherFolder = Directory.CreateDirectory(Path.Combine(DurabilityMarkerFolder, "other")).FullName;
         foreach (string file in known)
             File.Copy(file, Path.Combine(otherFolder, Path.GetFileName(file)));
         await EmptyAsync();
-        await RefusedAsync("is empty", WitnessFolder);
+        await RejectedAsync("is empty", DurabilityMarkerFolder);
 
         await StartAsync(trustStorage: true);
         string kept = await PutAsync();
         await StopAsync();
-        await RefusedAsync("belong to a different cluster", otherFolder);
+        await RejectedAsync("belong to a different cluster", otherFolder);
         await StartAsync();
         Assert.Equal(kept, await GetAsync(kept));
     }
 
-    private async Task RefusedAsync(string why, string folder)
+    private async Task RejectedAsync(string why, string folder)
     {
-        GroupStartException refusal = await Assert.ThrowsAsync<GroupStartException>(
+        GroupStartException rejection = await Assert.ThrowsAsync<GroupStartException>(
             () => StartAsync(ConnectionString, folder, trustStorage: false, Log));
-        Assert.Contains(why, refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("TrustStorage", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(why, rejection.Message, StringComparison.Ordinal);
+        Assert.Contains("TrustStorage", rejection.Message, StringComparison.Ordinal);
     }
 
-    internal static Task<SiloGroups> StartAsync(string connectionString, string witnessFolder, bool trustStorage, ILoggerFactory log) =>
+    internal static Task<SiloGroups> StartAsync(string connectionString, string markerFolder, bool trustStorage, ILoggerFactory log) =>
         SiloGroups.StartAsync(
             new SiloGroupOptions
             {
                 Database = new PeerDatabaseOptions { ConnectionString = connectionString },
                 SiloId = "test",
                 Replica = Replica,
-                Witness = new WitnessOptions { Folder = witnessFolder, TrustStorage = trustStorage },
+                Witness = new WitnessOptions { Folder = markerFolder, TrustStorage = trustStorage },
             },
             TimeProvider.System, log, CancellationToken.None);
 
     protected override async Task StartAsync(bool trustStorage = false) =>
-        _silo = await StartAsync(ConnectionString, WitnessFolder, trustStorage, Log);
+        _silo = await StartAsync(ConnectionString, DurabilityMarkerFolder, trustStorage, Log);
 
     protected override async Task StopAsync() => await _silo.DisposeAsync();
 }

@@ -22,7 +22,7 @@ namespace Coordinator.Tests.Peers;
 /// </summary>
 public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private string _database = "";
 
@@ -62,7 +62,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
             Database = new PeerDatabaseOptions
             {
                 ConnectionString = server.ConnectionString(_database),
-                WriteTimeout = Patience,
+                WriteTimeout = WaitTimeout,
             },
             SiloId = "test",
             Groups = Groups,
@@ -80,7 +80,7 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
     private protected PeerLoop Leader()
     {
         PeerLoop? leader = null;
-        Assert.True(SpinWait.SpinUntil(() => (leader = Gateway.Leader()) is not null, Patience));
+        Assert.True(SpinWait.SpinUntil(() => (leader = Gateway.Leader()) is not null, WaitTimeout));
         return leader!;
     }
 
@@ -115,13 +115,13 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
     /// </summary>
     private protected static async Task<CommandAnswer> DoneAsync(Func<Task<CommandAnswer>> execute)
     {
-        using var patience = new CancellationTokenSource(Patience);
-        CommandAnswer answer;
+        using var timeout = new CancellationTokenSource(WaitTimeout);
+        CommandAnswer response;
         do
-            answer = await execute();
-        while (answer.Result.Error == ErrorCode.NoQuorum && !patience.IsCancellationRequested);
-        Assert.Equal(ErrorCode.Ok, answer.Result.Error);
-        return answer;
+            response = await execute();
+        while (response.Result.Error == ErrorCode.NoQuorum && !timeout.IsCancellationRequested);
+        Assert.Equal(ErrorCode.Ok, response.Result.Error);
+        return response;
     }
 
     private protected Task<QueryAnswer> GetAsync(string key) =>
@@ -135,9 +135,9 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
 
     protected static async Task UntilAsync(Func<bool> condition)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (!condition())
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 
     protected Task<NpgsqlConnection> ConnectAsync() => server.ConnectAsync(_database);

@@ -67,7 +67,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
 
         StopLeader();
 
-        Assert.Equal(ErrorCode.OutcomeUnknown, (await waiting.WaitAsync(Patience)).Result.Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, (await waiting.WaitAsync(WaitTimeout)).Result.Error);
         await WaitersAsync(0);
     }
 
@@ -183,17 +183,17 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
 
     private async Task NobodyHoldsAsync(HoldingKind kind, string name)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         var query = new Query { GetLock = new GetLock { Kind = kind, Name = name } };
-        while ((await Gateway.QueryAsync(query, patience.Token)).Error != ErrorCode.LockNotFound)
-            await Task.Delay(10, patience.Token);
+        while ((await Gateway.QueryAsync(query, timeout.Token)).Error != ErrorCode.LockNotFound)
+            await Task.Delay(10, timeout.Token);
     }
 
     private async Task WaitersAsync(int count)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         var query = new Query { GetLock = new GetLock { Name = "line" } };
-        while ((await Gateway.QueryAsync(query, patience.Token)).Locks is not [{ } line] || line.Waiters.Count != count)
-            await Task.Delay(10, patience.Token);
+        while ((await Gateway.QueryAsync(query, timeout.Token)).Locks is not [{ } line] || line.Waiters.Count != count)
+            await Task.Delay(10, timeout.Token);
     }
 }

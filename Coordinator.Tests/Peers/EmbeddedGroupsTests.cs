@@ -53,9 +53,9 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
         foreach (int wrong in (int[])[1, 3, 5])
         {
             _groups = wrong;
-            GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => StartAsync());
-            Assert.Contains("created with 4 groups", refused.Message, StringComparison.Ordinal);
-            Assert.Contains($"Coordinator:Groups is {wrong}", refused.Message, StringComparison.Ordinal);
+            GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => StartAsync());
+            Assert.Contains("created with 4 groups", rejected.Message, StringComparison.Ordinal);
+            Assert.Contains($"Coordinator:Groups is {wrong}", rejected.Message, StringComparison.Ordinal);
         }
         _groups = 4;
         Silo = await StartAsync();
@@ -95,8 +95,8 @@ public sealed class EmbeddedGroupsTests(PostgresServer server) : EmbeddedGroupSc
         var ended = new TaskCompletionSource<SessionEnded>(TaskCreationOptions.RunContinuationsAsynchronously);
         using IDisposable listening = Silo.Gateways[2].OnSessionEnded(session, ended.SetResult);
         await ExecuteAsync(2, new Command { SessionId = session, EndSession = new EndSession() });
-        SessionEnded told = await ended.Task.WaitAsync(Patience);
-        Assert.Equal((2, session), (told.Group, told.SessionId));
+        SessionEnded reported = await ended.Task.WaitAsync(WaitTimeout);
+        Assert.Equal((2, session), (reported.Group, reported.SessionId));
     }
 
     [Fact]

@@ -19,7 +19,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     private const int Callers = 6;
     private const int Keys = 2;
     private const int WritesPerHost = 60;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly OperationRecorder<ConfigInput, ConfigOutput> _recorder = new(TimeProvider.System);
     private readonly List<SiloGroups> _groups = [];
@@ -51,7 +51,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
         }
         await WritesAsync(callers);
         await stopping.CancelAsync();
-        await Task.WhenAll(callers).WaitAsync(Patience);
+        await Task.WhenAll(callers).WaitAsync(WaitTimeout);
 
         CheckResult result = HistoryAssert.IsLinearizable(new ConfigModel(), _recorder);
         Assert.Equal(Keys, result.Partitions.Count);
@@ -100,12 +100,12 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     private async Task WritesAsync(Task[] callers)
     {
         long enough = Interlocked.Read(ref _writes) + WritesPerHost;
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (Interlocked.Read(ref _writes) < enough)
         {
             if (callers.FirstOrDefault(caller => caller.IsFaulted) is { } faulted)
                 await faulted;
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
         }
     }
 }

@@ -28,9 +28,9 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     [Fact]
     public async Task A_session_keeps_the_group_active_until_it_expires()
     {
-        CommandAnswer answer = await Gateway.ExecuteAsync(
+        CommandAnswer response = await Gateway.ExecuteAsync(
             new Command { CreateSession = new CreateSession { TtlUs = 1_000_000 } }, CancellationToken.None);
-        Assert.Equal(ErrorCode.Ok, answer.Result.Error);
+        Assert.Equal(ErrorCode.Ok, response.Result.Error);
 
         await SleepAsync();
         Assert.All(Group.Peers, peer => Assert.Equal(0, peer.Status.Sessions));
@@ -66,7 +66,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         // runs.
         TaskCompletionSource counted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         leader.Post(_ => counted.SetResult());
-        await counted.Task.WaitAsync(Patience);
+        await counted.Task.WaitAsync(WaitTimeout);
         Assert.All(Group.Peers, peer => Assert.True(peer.Status.IsQuiesced));
 
         isAny = false;

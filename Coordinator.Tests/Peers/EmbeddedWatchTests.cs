@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Peers;
 /// </summary>
 public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupScenario(server), IDisposable
 {
-    private readonly CancellationTokenSource _patience = new(Patience);
+    private readonly CancellationTokenSource _timeout = new(WaitTimeout);
     private long _writer;
     private long _requests;
 
@@ -26,7 +26,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         _writer = await CreateSessionAsync();
     }
 
-    public void Dispose() => _patience.Dispose();
+    public void Dispose() => _timeout.Dispose();
 
     [Fact]
     public async Task Watchers_on_every_replica_see_each_revision_once_while_leaders_change_and_a_peer_stops()
@@ -36,7 +36,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         TaskCompletionSource[] begun =
             [.. Enumerable.Range(0, Watchers).Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
         Task<List<long>>[] watchers = [.. begun.Select(first => SeeAsync("w/", Writes, first))];
-        await Task.WhenAll(begun.Select(first => first.Task)).WaitAsync(_patience.Token);
+        await Task.WhenAll(begun.Select(first => first.Task)).WaitAsync(_timeout.Token);
         await ParkedAsync(watchers);
         var written = new List<long>();
         for (int i = 0; i < Writes; i++)
@@ -57,7 +57,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     public async Task Watch_receives_progress_notifications_while_its_key_does_not_change()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
-            .WatchAsync(Config("quiet", from: 0), _patience.Token).GetAsyncEnumerator();
+            .WatchAsync(Config("quiet", from: 0), _timeout.Token).GetAsyncEnumerator();
         await NextAsync(pages);
         long last = await WriteAsync("other");
 
@@ -99,7 +99,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
             new Command { RollBackConfig = new RollBackConfig { Prefix = "big/", Revision = deleted } }, CancellationToken.None);
         Assert.Equal(restored.Result.Revision + 1, rolledBack.Result.Revision);
         await using IAsyncEnumerator<WatchPage> pages = Gateway
-            .WatchAsync(Config("big/", rolledBack.Result.Revision, isPrefix: true), _patience.Token).GetAsyncEnumerator();
+            .WatchAsync(Config("big/", rolledBack.Result.Revision, isPrefix: true), _timeout.Token).GetAsyncEnumerator();
 
         WatchPage first = await NextAsync(pages), second = await NextAsync(pages), third = await NextAsync(pages);
 
@@ -107,7 +107,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         Assert.Equal((rolledBack.Result.Revision, rolledBack.Result.Revision + 1), (second.NextRevision, third.NextRevision));
         Assert.Equal(
             ["big/0", "big/1", "big/2"],
-            new[] { first, second, third }.SelectMany(page => page.Events).Select(told => told.Entry.Key));
+            new[] { first, second, third }.SelectMany(page => page.Events).Select(reported => reported.Entry.Key));
         Assert.True(before < first.NextRevision);
     }
 
@@ -115,7 +115,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     public async Task Election_watch_continues_after_the_leader_stops()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
-            .WatchAsync(new Watch { Election = new ObserveElection { Name = "e" } }, _patience.Token).GetAsyncEnumerator();
+            .WatchAsync(new Watch { Election = new ObserveElection { Name = "e" } }, _timeout.Token).GetAsyncEnumerator();
         Assert.Equal(new ElectionState(), (await NextAsync(pages)).Election);
         long session = await CreateSessionAsync();
 
@@ -142,7 +142,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         await Gateway.ExecuteAsync(
             new Command { SessionId = session, AcquireLock = new AcquireLock { Name = "l" } }, CancellationToken.None);
         await using IAsyncEnumerator<WatchPage> pages = Gateway
-            .WatchAsync(new Watch { Session = new ObserveSession { SessionId = session } }, _patience.Token).GetAsyncEnumerator();
+            .WatchAsync(new Watch { Session = new ObserveSession { SessionId = session } }, _timeout.Token).GetAsyncEnumerator();
         SessionNotices all = (await NextAsync(pages)).Session;
         Assert.Equal("l", Assert.Single(all.Holdings).Name);
         // Nothing has changed, so the next page is a progress notification and does not repeat the grants.
@@ -174,16 +174,16 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
 
         await leave.CancelAsync();
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => next.WaitAsync(Patience));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => next.WaitAsync(WaitTimeout));
         while (Group.Peers.Any(peer => peer.Status.Watches > 0))
-            await Task.Delay(10, _patience.Token);
+            await Task.Delay(10, _timeout.Token);
     }
 
     [Fact]
     public async Task Watches_end_when_their_group_stops()
     {
         await using IAsyncEnumerator<WatchPage> pages = Gateway
-            .WatchAsync(Config("a", 0), _patience.Token).GetAsyncEnumerator();
+            .WatchAsync(Config("a", 0), _timeout.Token).GetAsyncEnumerator();
         await NextAsync(pages);
         Task<ErrorCode> next = EndOfAsync(pages);
 
@@ -220,7 +220,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     {
         await using var alone = new GroupGateway(0, TimeSpan.FromMilliseconds(200), TimeProvider.System);
         await using IAsyncEnumerator<WatchPage> pages =
-            alone.WatchAsync(Config("a", 0), _patience.Token).GetAsyncEnumerator();
+            alone.WatchAsync(Config("a", 0), _timeout.Token).GetAsyncEnumerator();
 
         Assert.Equal(ErrorCode.NoQuorum, (await NextAsync(pages)).Error);
         Assert.False(await pages.MoveNextAsync());
@@ -232,11 +232,11 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     private async Task<List<long>> SeeAsync(string prefix, int count, TaskCompletionSource begun)
     {
         var seen = new List<long>();
-        await foreach (WatchPage page in Gateway.WatchAsync(Config(prefix, 0, isPrefix: true), _patience.Token))
+        await foreach (WatchPage page in Gateway.WatchAsync(Config(prefix, 0, isPrefix: true), _timeout.Token))
         {
             Assert.True(page.Error == ErrorCode.Ok, $"{page.Error}: {page.Message}");
             begun.TrySetResult();
-            seen.AddRange(page.Events.Select(told => told.Entry.ModifyRevision));
+            seen.AddRange(page.Events.Select(reported => reported.Entry.ModifyRevision));
             Assert.All(seen, revision => Assert.True(revision < page.NextRevision));
             if (seen.Count >= count)
                 break;
@@ -250,13 +250,13 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
             || Group.Peers.Any(peer => peer.Status.Watches == 0))
         {
             Assert.DoesNotContain(watchers, watcher => watcher.IsFaulted);
-            await Task.Delay(10, _patience.Token);
+            await Task.Delay(10, _timeout.Token);
         }
     }
 
     private async Task<ErrorCode> EndOfAsync(Watch watch)
     {
-        await using IAsyncEnumerator<WatchPage> pages = Gateway.WatchAsync(watch, _patience.Token).GetAsyncEnumerator();
+        await using IAsyncEnumerator<WatchPage> pages = Gateway.WatchAsync(watch, _timeout.Token).GetAsyncEnumerator();
         return await EndOfAsync(pages);
     }
 
@@ -272,7 +272,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
 
     private static async Task<WatchPage> NextAsync(IAsyncEnumerator<WatchPage> pages)
     {
-        Assert.True(await pages.MoveNextAsync().AsTask().WaitAsync(Patience));
+        Assert.True(await pages.MoveNextAsync().AsTask().WaitAsync(WaitTimeout));
         return pages.Current;
     }
 
@@ -287,7 +287,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         do
         {
             before.Post(replica => replica.TransferLeadership(to));
-            await Task.Delay(10, _patience.Token);
+            await Task.Delay(10, _timeout.Token);
         }
         while (Gateway.GetStatus().LeaderId == before.Peer.Value);
     }
@@ -302,7 +302,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
         };
         while (true)
         {
-            CommandResult result = (await Gateway.ExecuteAsync(command, _patience.Token)).Result;
+            CommandResult result = (await Gateway.ExecuteAsync(command, _timeout.Token)).Result;
             if (result.Error == ErrorCode.Ok)
                 return result.Revision;
             Assert.True(result.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum, $"{result.Error}");

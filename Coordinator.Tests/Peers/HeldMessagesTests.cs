@@ -18,7 +18,7 @@ public sealed class HeldMessagesTests : IDisposable
     [Fact]
     public void Commit_notice_for_an_isolated_write_is_sent_without_delay()
     {
-        for (int i = 0; i < 3 * HeldMessages.SeriesMin; i++)
+        for (int i = 0; i < 3 * HeldMessages.MinSeries; i++)
         {
             Turn(Append());
             Envelope notice = Notice();
@@ -48,12 +48,12 @@ public sealed class HeldMessagesTests : IDisposable
     [Fact]
     public void Provisional_read_response_is_sent_only_if_the_epoch_is_not_confirmed_before_the_delay_ends()
     {
-        for (int i = 0; i < HeldMessages.SeriesMin + 5; i++)
+        for (int i = 0; i < HeldMessages.MinSeries + 5; i++)
         {
             Turn(Of(MessageType.HeartbeatResp) with { IsProvisional = true });
             Turn(Of(MessageType.HeartbeatResp));
         }
-        Assert.Equal(HeldMessages.SeriesMin, _sent.Count(envelope => envelope.IsProvisional));
+        Assert.Equal(HeldMessages.MinSeries, _sent.Count(envelope => envelope.IsProvisional));
 
         Turn(Of(MessageType.HeartbeatResp) with { IsProvisional = true });
         _time.Advance(HeldMessages.HoldTime);
@@ -108,7 +108,7 @@ public sealed class HeldMessagesTests : IDisposable
 
     private void BeginSeries()
     {
-        for (int i = 0; i < HeldMessages.SeriesMin; i++)
+        for (int i = 0; i < HeldMessages.MinSeries; i++)
         {
             Turn(Notice());
             Turn(Append());

@@ -85,7 +85,7 @@ public sealed class LeaderBalancePlannerTests
             string[] leaders = [.. Enumerable.Range(0, random.Next(1, 40)).Select(_ => Silos[random.Next(Silos.Length)])];
             int share = leaders.Length / Silos.Length;
             int needed = Silos.Sum(silo => Math.Max(0, share - leaders.Count(leader => leader == silo)));
-            int moves = SpreadAll(leaders, looksMax: 20);
+            int moves = SpreadAll(leaders, maxLooks: 20);
             AssertEven(leaders);
             Assert.InRange(moves, needed, needed + Silos.Length);
         }
@@ -97,7 +97,7 @@ public sealed class LeaderBalancePlannerTests
         foreach (int first in (int[])[0, 400, 500, 1_000])
         {
             string[] leaders = [.. Enumerable.Range(0, 1_000).Select(group => group < first ? "a" : group < 2 * first ? "b" : "c")];
-            SpreadAll(leaders, looksMax: 20, silos: 3);
+            SpreadAll(leaders, maxLooks: 20, silos: 3);
             Assert.All(Silos.Take(3), silo => Assert.InRange(leaders.Count(leader => leader == silo), 333, 334));
         }
     }
@@ -149,7 +149,7 @@ public sealed class LeaderBalancePlannerTests
 
     /// <summary>Runs balancing rounds, with the same view on all silos, until no silo plans a transfer.</summary>
     /// <returns>The number of leadership transfers.</returns>
-    private static int SpreadAll(string[] leaders, int looksMax, int silos = 5)
+    private static int SpreadAll(string[] leaders, int maxLooks, int silos = 5)
     {
         string[] all = [.. Silos.Take(silos)];
         for (int looks = 0, moves = 0; ; looks++)
@@ -160,7 +160,7 @@ public sealed class LeaderBalancePlannerTests
             Assert.Equal(plans[0].IsUneven ? 1 : 0, plans.Count(plan => plan.Steps.Count > 0));
             if (steps.Length == 0)
                 return moves;
-            Assert.True(looks < looksMax);
+            Assert.True(looks < maxLooks);
             foreach (LeaderMove step in steps)
                 leaders[step.Group] = step.Silo;
             moves += steps.Length;

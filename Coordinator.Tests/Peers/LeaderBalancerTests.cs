@@ -13,7 +13,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
     private const int Groups = 60;
     private const int Share = Groups / 3;
     private const int LeaderBalancePlanner = 3045;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Never = TimeSpan.FromDays(1);
 
     private readonly ConcurrentDictionary<int, int> _events = [];
@@ -37,7 +37,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         Assert.All(_silos.On("a").Gateways, gateway => Assert.NotEqual("c", LeaderOf(gateway)));
 
         _isLate = false;
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         await EvenAsync();
     }
 
@@ -66,14 +66,14 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         _isLate = false;
         _silos.SpreadInterval = TimeSpan.FromSeconds(1);
         await _silos.StartAsync(SilosInMemory.Ids);
-        await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(Patience);
+        await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(WaitTimeout);
         await EvenAsync();
         await _silos.StopAsync("c");
         await UntilAsync(() => LedBy("a", "a") + LedBy("a", "b") == Groups);
         _events.Clear();
 
         await _silos.StartAsync("c");
-        await _silos.Joined("c").WaitAsync(Patience);
+        await _silos.Joined("c").WaitAsync(WaitTimeout);
         await EvenAsync();
         await UntilAsync(() => _events.GetValueOrDefault(LeaderBalancePlanner) >= Share);
         Assert.InRange(_events[LeaderBalancePlanner], Share, Share + 5);
@@ -88,7 +88,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
         _silos.Interfere = (own, _, request) =>
             own == "c" && _isLate && request.Bootstrap is not null ? SilosInMemory.Failure(ErrorCode.NoQuorum) : null;
         await _silos.StartAsync(SilosInMemory.Ids);
-        await Task.WhenAll(_silos.Joined("a"), _silos.Joined("b")).WaitAsync(Patience);
+        await Task.WhenAll(_silos.Joined("a"), _silos.Joined("b")).WaitAsync(WaitTimeout);
     }
 
     /// <summary>Waits until every silo sees the leaders evenly distributed.</summary>
@@ -106,7 +106,7 @@ public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<P
 
     private static async Task UntilAsync(Func<bool> condition)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (!condition())
             await Task.Delay(20, limit.Token);
     }

@@ -17,7 +17,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>Tests operator requests to an embedded group on a real PostgreSQL database.</summary>
 public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
-    private const int FollowerSilent = 3010;
+    private const int FollowerUnresponsive = 3010;
 
     private readonly ConcurrentDictionary<int, int> _events = [];
 
@@ -59,8 +59,8 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
             ClusterAnswer confirmed = await AskAsync(Confirm(level));
             Assert.Equal((ErrorCode.Ok, FeatureLevels.Known), (confirmed.Error, confirmed.Group.FeatureLevel));
         }
-        ClusterAnswer refused = await AskAsync(Confirm(FeatureLevels.Known + 1));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Error);
+        ClusterAnswer rejected = await AskAsync(Confirm(FeatureLevels.Known + 1));
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Error);
         Assert.Equal(FeatureLevels.Known, (await DescribeAsync()).FeatureLevel);
     }
 
@@ -205,10 +205,10 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
             .Single(id => id != stopped.Peer.Value && id != Group.Gateway.GetStatus().LeaderId);
 
         // The leader considers the stopped peer responsive until it logs this warning.
-        await UntilAsync(() => _events.ContainsKey(FollowerSilent));
-        ClusterAnswer refused = await AskAsync(Remove(other));
+        await UntilAsync(() => _events.ContainsKey(FollowerUnresponsive));
+        ClusterAnswer rejected = await AskAsync(Remove(other));
 
-        Assert.Equal(ErrorCode.QuorumAtRisk, refused.Error);
+        Assert.Equal(ErrorCode.QuorumAtRisk, rejected.Error);
         Assert.Equal(3, (await DescribeAsync()).Peers.Count);
     }
 
@@ -220,9 +220,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         Stop(leader);
         await UntilAsync(() => leader.Status.Service == ServiceState.Stopped);
 
-        ClusterAnswer refused = await RepeatAsync(() => AskAsync(Remove(other.Peer.Value)));
+        ClusterAnswer rejected = await RepeatAsync(() => AskAsync(Remove(other.Peer.Value)));
 
-        Assert.Equal(ErrorCode.QuorumAtRisk, refused.Error);
+        Assert.Equal(ErrorCode.QuorumAtRisk, rejected.Error);
         Assert.Equal(3, (await DescribeAsync()).Peers.Count);
     }
 
@@ -232,9 +232,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
         for (int peer = 4; peer <= Limits.PeersPerGroupMax; peer++)
             Assert.Equal(peer, await AddAsync(Guid.NewGuid(), learner: true));
 
-        ClusterAnswer refused = await AskAsync(Add(Guid.NewGuid(), learner: true));
+        ClusterAnswer rejected = await AskAsync(Add(Guid.NewGuid(), learner: true));
 
-        Assert.Equal(ErrorCode.PeerChangeRefused, refused.Error);
+        Assert.Equal(ErrorCode.PeerChangeRefused, rejected.Error);
         Assert.Equal(Limits.PeersPerGroupMax, (await DescribeAsync()).Peers.Count);
     }
 
@@ -272,9 +272,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
 
     private async Task RemoveAsync(long peer)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while ((await AskAsync(Remove(peer))).Error != ErrorCode.Ok)
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 
     private static ClusterRequest Transfer(long to) =>
@@ -298,13 +298,13 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     /// </summary>
     private async Task<ClusterAnswer> AskToRemoveAsync(long peer)
     {
-        ClusterAnswer answer = await AskAsync(Remove(peer));
-        for (int more = 0; more < 20 && answer.Error == ErrorCode.QuorumAtRisk; more++)
+        ClusterAnswer response = await AskAsync(Remove(peer));
+        for (int more = 0; more < 20 && response.Error == ErrorCode.QuorumAtRisk; more++)
         {
             await Task.Delay(100);
-            answer = await AskAsync(Remove(peer));
+            response = await AskAsync(Remove(peer));
         }
-        return answer;
+        return response;
     }
 
     private async Task<GroupDescription> DescribeAsync() =>
@@ -312,9 +312,9 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
 
     private async Task<long> AddAsync(Guid nonce, bool learner = false)
     {
-        ClusterAnswer answer = await RepeatAsync(() => AskAsync(Add(nonce, learner)));
-        Assert.Equal(ErrorCode.Ok, answer.Error);
-        return answer.PeerId;
+        ClusterAnswer response = await RepeatAsync(() => AskAsync(Add(nonce, learner)));
+        Assert.Equal(ErrorCode.Ok, response.Error);
+        return response.PeerId;
     }
 
     /// <summary>Adds a peer directly. The caller must hold the semaphore for membership changes.</summary>
@@ -324,13 +324,13 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     /// <summary>Retries the request while another change is in progress or the leader is changing.</summary>
     private static async Task<ClusterAnswer> RepeatAsync(Func<Task<ClusterAnswer>> ask)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            ClusterAnswer answer = await ask();
-            if (!PeerChangeErrors.IsRetryable(answer.Error))
-                return answer;
-            await Task.Delay(20, patience.Token);
+            ClusterAnswer response = await ask();
+            if (!PeerChangeErrors.IsRetryable(response.Error))
+                return response;
+            await Task.Delay(20, timeout.Token);
         }
     }
 

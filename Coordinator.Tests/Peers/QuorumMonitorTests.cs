@@ -26,17 +26,17 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
     public async Task Quorum_loss_is_logged_once_with_the_missing_silos_and_recovery_is_logged()
     {
         // A slow bootstrap is also logged as a quorum loss.
-        await UntilAsync(() => Task.FromResult(Told(3047).Length == Told(3048).Length), () => "bootstrap has completed on all silos");
+        await UntilAsync(() => Task.FromResult(Reported(3047).Length == Reported(3048).Length), () => "bootstrap has completed on all silos");
         _log.Lines.Clear();
         await Task.WhenAll(Silos.StopAsync("b"), Silos.StopAsync("c"));
-        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "the quorum loss is logged");
-        Assert.EndsWith("Missing peers: b (unreachable), c (unreachable)", Told(3047)[0], StringComparison.Ordinal);
+        await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
+        Assert.EndsWith("Missing peers: b (unreachable), c (unreachable)", Reported(3047)[0], StringComparison.Ordinal);
 
         // Each silo logs independently, and the restarted silo may wait a long time for a leader. Exclude its log.
         Silos.Logs = NullLoggerFactory.Instance;
         await Silos.StartAsync("c");
-        await UntilAsync(() => Task.FromResult(Told(3048).Length > 0), () => "the quorum recovery is logged");
-        Assert.Single(Told(3047));
+        await UntilAsync(() => Task.FromResult(Reported(3048).Length > 0), () => "the quorum recovery is logged");
+        Assert.Single(Reported(3047));
     }
 
     [Fact]
@@ -49,8 +49,8 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         await Silos.StopAsync(others);
 
         await UntilAsync(() => Task.FromResult(!Silos[leader].Gateway.IsReady), () => "the leader is not ready");
-        await UntilAsync(() => Task.FromResult(Told(3047).Length > 0), () => "the quorum loss is logged");
+        await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
     }
 
-    private string[] Told(int id) => [.. _log.Lines.Where(line => line.Id == id).Select(line => line.Text)];
+    private string[] Reported(int id) => [.. _log.Lines.Where(line => line.Id == id).Select(line => line.Text)];
 }

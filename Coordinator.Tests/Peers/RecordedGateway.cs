@@ -30,14 +30,14 @@ internal sealed class RecordedGateway(OperationRecorder<ConfigInput, ConfigOutpu
     public async Task<bool> ReadAsync(GroupGateway gateway, int caller, string key)
     {
         int operation = recorder.Invoke(caller, new ConfigInput.Get(key));
-        QueryAnswer answer = await gateway.QueryAsync(
+        QueryAnswer response = await gateway.QueryAsync(
             new Query { GetConfig = new GetConfig { Key = key } }, CancellationToken.None);
-        if (answer is { Error: ErrorCode.Ok, Entries: [{ } entry] })
+        if (response is { Error: ErrorCode.Ok, Entries: [{ } entry] })
             recorder.Return(operation, new ConfigOutput.Found(entry.Value.ToStringUtf8(), entry.Version, entry.ModifyRevision));
-        else if (answer.Error == ErrorCode.KeyNotFound)
+        else if (response.Error == ErrorCode.KeyNotFound)
             recorder.Return(operation, new ConfigOutput.NotFound());
         else
             recorder.HadNoEffect(operation);
-        return answer.Error is ErrorCode.Ok or ErrorCode.KeyNotFound;
+        return response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound;
     }
 }

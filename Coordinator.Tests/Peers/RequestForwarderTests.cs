@@ -12,7 +12,7 @@ public sealed class RequestForwarderTests
     private readonly ConcurrentQueue<ForwardedRequest> _probes = [];
     private readonly TaskCompletionSource<ForwardedAnswer> _granted = new();
     private readonly RequestForwarder _requests;
-    private volatile bool _isSilent;
+    private volatile bool _isUnresponsive;
     private volatile bool _isSuperseded;
 
     public RequestForwarderTests()
@@ -32,14 +32,14 @@ public sealed class RequestForwarderTests
     public async Task Request_to_an_unresponsive_silo_ends_when_another_silo_becomes_the_leader()
     {
         Task<ForwardedAnswer> asked = _requests.AskAsync("b", Wait, CancellationToken.None);
-        _isSilent = true;
+        _isUnresponsive = true;
         _requests.LeadershipChanged();
         Assert.Empty(_probes);
         _isSuperseded = true;
         _requests.LeadershipChanged();
-        ForwardedAnswer answer = await asked.WaitAsync(TimeSpan.FromSeconds(30));
+        ForwardedAnswer response = await asked.WaitAsync(TimeSpan.FromSeconds(30));
         // The request may have been executed, so only its caller may retry it.
-        Assert.Equal(ErrorCode.OutcomeUnknown, answer.Failure.Code);
+        Assert.Equal(ErrorCode.OutcomeUnknown, response.Failure.Code);
         Assert.Single(_probes);
     }
 
@@ -61,9 +61,9 @@ public sealed class RequestForwarderTests
     [Fact]
     public async Task Request_sent_to_an_unresponsive_silo_after_the_leader_change_also_ends()
     {
-        _isSilent = _isSuperseded = true;
-        ForwardedAnswer answer = await _requests.AskAsync("b", Wait, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal(ErrorCode.OutcomeUnknown, answer.Failure.Code);
+        _isUnresponsive = _isSuperseded = true;
+        ForwardedAnswer response = await _requests.AskAsync("b", Wait, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(ErrorCode.OutcomeUnknown, response.Failure.Code);
     }
 
     [Fact]
@@ -80,7 +80,7 @@ public sealed class RequestForwarderTests
         if (request.Command is not null)
             return await _granted.Task.WaitAsync(abandoned);
         _probes.Enqueue(request);
-        if (_isSilent)
+        if (_isUnresponsive)
             await Task.Delay(Timeout.Infinite, abandoned);
         return new ForwardedAnswer { Failure = new Failure { Code = ErrorCode.InvalidRequest } };
     }

@@ -15,7 +15,7 @@ namespace Coordinator.Tests.Peers;
 public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 2;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan HoldBack = TimeSpan.FromMinutes(5);
     private static readonly Guid Before = Guid.NewGuid();
     private static readonly ClusterRestore Files = Of("blue");
@@ -54,7 +54,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     public async Task Silos_with_different_restore_options_do_not_bootstrap_until_the_options_match()
     {
         await _silos.StartAsync("a", "b");
-        foreach ((ClusterRestore? other, string told) in ((ClusterRestore?, string)[])
+        foreach ((ClusterRestore? other, string reported) in ((ClusterRestore?, string)[])
         [
             (null, "Server c is set to restore nothing, but this server is set to restore group 0"),
             (Others, "Server c is set to restore group 0 from the file"),
@@ -64,8 +64,8 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         {
             _silos.Restore = _ => other;
             await _silos.StartAsync("c");
-            await NoticeAsync("a", told);
-            await NoticeAsync("b", told);
+            await NoticeAsync("a", reported);
+            await NoticeAsync("b", reported);
             await NoticeAsync("c", "Server a is set to restore");
             Assert.All(SilosInMemory.Ids, silo => Assert.False(_silos.Joined(silo).IsCompleted));
             await _silos.StopAsync("c");
@@ -80,9 +80,9 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     [Fact]
     public async Task Silo_that_stopped_before_restoring_its_peers_resumes_only_with_the_same_files()
     {
-        _silos.TellOfClusterOnly("a");
+        _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid founded = await _silos.Joined("a").WaitAsync(Patience);
+        Guid bootstrapped = await _silos.Joined("a").WaitAsync(WaitTimeout);
         (string First, long Index) decided = await FirstStateAsync("a", 1);
         await _silos.StopAsync(SilosInMemory.Ids);
         _silos.Interfere = (_, _, _) => null;
@@ -90,11 +90,11 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         // The cluster has not had a leader yet, so the bootstrapping silo resumes when it is started with the same
         // options.
         await _silos.StartAsync("a");
-        Assert.Contains("--restore and the same files", await RefusedAsync("b", null), StringComparison.Ordinal);
-        Assert.Contains("and restored group 0 from the file", await RefusedAsync("b", Others), StringComparison.Ordinal);
-        Assert.Contains("and restored with --floor 0", await RefusedAsync("b", Files with { Floor = 5 }), StringComparison.Ordinal);
+        Assert.Contains("--restore and the same files", await RejectedAsync("b", null), StringComparison.Ordinal);
+        Assert.Contains("and restored group 0 from the file", await RejectedAsync("b", Others), StringComparison.Ordinal);
+        Assert.Contains("and restored with --floor 0", await RejectedAsync("b", Files with { Floor = 5 }), StringComparison.Ordinal);
         await _silos.StartAsync("b", "c");
-        Assert.Equal(founded, await OneClusterAsync());
+        Assert.Equal(bootstrapped, await OneClusterAsync());
         await ReadAsync(1);
         Assert.Equal(decided, await FirstStateAsync("b", 1));
         Assert.Equal(decided, await FirstStateAsync("c", 1));
@@ -110,7 +110,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await _silos.StopAsync(SilosInMemory.Ids);
         // A silo that has never heard from a leader may start with the same restore options. The majority that has
         // heard from one must reject them.
-        List<string> refused = [];
+        List<string> rejected = [];
         foreach (string silo in SilosInMemory.Ids)
         {
             try
@@ -119,11 +119,11 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
             }
             catch (GroupStartException e)
             {
-                refused.Add(e.Message);
+                rejected.Add(e.Message);
             }
         }
-        Assert.True(refused.Count >= 2);
-        Assert.All(refused, message => Assert.Contains($"already contains cluster {made}", message, StringComparison.Ordinal));
+        Assert.True(rejected.Count >= 2);
+        Assert.All(rejected, message => Assert.Contains($"already contains cluster {made}", message, StringComparison.Ordinal));
         _silos.Restore = _ => Others;
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -139,9 +139,9 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     [Fact]
     public async Task Bootstrapping_silo_that_lost_its_database_repeats_the_restore_only_if_no_other_silo_has_joined()
     {
-        _silos.TellOfClusterOnly("a");
+        _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid forgotten = await _silos.Joined("a").WaitAsync(Patience);
+        Guid forgotten = await _silos.Joined("a").WaitAsync(WaitTimeout);
         await _silos.StopAsync(SilosInMemory.Ids);
         await _silos.LoseDatabaseAsync("a");
         // This time, another silo has joined and stored its peers before the bootstrapping silo loses its database
@@ -149,14 +149,14 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         _silos.Interfere = (own, _, request) =>
             own == "c" && request.Bootstrap is not null ? SilosInMemory.Failure(ErrorCode.NoQuorum) : null;
         await _silos.StartAsync(SilosInMemory.Ids);
-        Guid founded = await _silos.Joined("b").WaitAsync(Patience);
-        Assert.NotEqual(forgotten, founded);
+        Guid bootstrapped = await _silos.Joined("b").WaitAsync(WaitTimeout);
+        Assert.NotEqual(forgotten, bootstrapped);
         await _silos.StopAsync("a");
         await _silos.LoseDatabaseAsync("a");
         _silos.Interfere = (_, _, _) => null;
 
         await _silos.StartAsync("a");
-        Assert.Equal(founded, await OneClusterAsync());
+        Assert.Equal(bootstrapped, await OneClusterAsync());
         Assert.All(_silos.On("a").Groups, group => Assert.Empty(group.Peers));
         await ReadAsync(0);
         await ReadAsync(1);
@@ -170,12 +170,12 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await OneClusterAsync();
         await _silos.StopAsync("c");
         _silos.Restore = _ => Files;
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
-        Assert.Contains("and restored nothing", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => _silos.OpenAsync("c"));
+        Assert.Contains("and restored nothing", rejected.Message, StringComparison.Ordinal);
 
         // The silo is also rejected with an empty database, once it learns about the cluster from the other silos.
         await _silos.LoseDatabaseAsync("c");
-        Assert.Contains("and restored nothing", await RefusedAsync("c", Files), StringComparison.Ordinal);
+        Assert.Contains("and restored nothing", await RejectedAsync("c", Files), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -211,15 +211,15 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     /// <summary>
     /// Starts the silo with the specified restore options, expects the start to fail, and returns the error message.
     /// </summary>
-    private async Task<string> RefusedAsync(string silo, ClusterRestore? restore)
+    private async Task<string> RejectedAsync(string silo, ClusterRestore? restore)
     {
         Func<string, ClusterRestore?> usual = _silos.Restore;
         _silos.Restore = _ => restore;
         await _silos.StartAsync(silo);
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined(silo).WaitAsync(Patience));
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => _silos.Joined(silo).WaitAsync(WaitTimeout));
         await _silos.StopAsync(silo);
         _silos.Restore = usual;
-        return refused.Message;
+        return rejected.Message;
     }
 
     private async Task<(string First, long Index)> FirstStateAsync(string silo, int group)
@@ -240,13 +240,13 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
 
     private async Task<Guid> OneClusterAsync()
     {
-        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(Patience);
+        Guid[] joined = await Task.WhenAll(SilosInMemory.Ids.Select(_silos.Joined)).WaitAsync(WaitTimeout);
         return Assert.Single(joined.Distinct());
     }
 
     private async Task NoticeAsync(string silo, string text)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (_silos[silo].Gateway.GetStatus().Notice?.Contains(text, StringComparison.Ordinal) != true)
             await Task.Delay(20, limit.Token);
     }
@@ -271,10 +271,10 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     private static Task<CommandAnswer> AcquireAsync(GroupGateway gateway, long session, long requestId = 0) => SilosInMemory.ExecuteAsync(
         gateway, new Command { SessionId = session, RequestId = requestId, AcquireLock = new AcquireLock { Name = "lock" } });
 
-    private async Task UntilHeldBackAsync(int group, Func<DateTimeOffset?, bool> isTold)
+    private async Task UntilHeldBackAsync(int group, Func<DateTimeOffset?, bool> isReported)
     {
-        using CancellationTokenSource patience = new(Patience);
-        while (!SilosInMemory.Ids.All(silo => isTold(_silos.On(silo).Gateways[group].GetStatus().HeldBackUntil)))
-            await Task.Delay(20, patience.Token);
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        while (!SilosInMemory.Ids.All(silo => isReported(_silos.On(silo).Gateways[group].GetStatus().HeldBackUntil)))
+            await Task.Delay(20, timeout.Token);
     }
 }

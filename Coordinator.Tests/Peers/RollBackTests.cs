@@ -23,7 +23,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
 
     private const int StorageTrusted = 3046;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SilosInMemory _silos = new(server);
     private readonly ConcurrentDictionary<int, int> _events = [];
@@ -34,7 +34,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         _silos.Logs = new EventLog(_events);
         await _silos.StartAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
-            await _silos.Joined(silo).WaitAsync(Patience);
+            await _silos.Joined(silo).WaitAsync(WaitTimeout);
     }
 
     public async Task DisposeAsync() => await _silos.EndAsync();
@@ -138,7 +138,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         _silos.TrustStorage = true;
         await _silos.StartAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
-            Assert.NotEqual(before, await _silos.Joined(silo).WaitAsync(Patience));
+            Assert.NotEqual(before, await _silos.Joined(silo).WaitAsync(WaitTimeout));
         await PutSomeAsync();
     }
 
@@ -147,7 +147,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     {
         await PutSomeAsync();
         await _silos.StopAsync("a", "c");
-        Directory.Delete(_silos.WitnessFolderOf("c"), recursive: true);
+        Directory.Delete(_silos.DurabilityMarkerFolderOf("c"), recursive: true);
         await _silos.StartAsync("c");
         await RunsAsync("c", ServiceState.Comparing);
         await UntilAsync(() => _silos["c"].Peers.Single().Status.Detail!.EndsWith("peer 1.", StringComparison.Ordinal), "only peer 1 is missing");
@@ -226,11 +226,11 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     {
         ReplicaStatus[] all = [.. SilosInMemory.Ids.SelectMany(id => _silos[id].Peers).Select(peer => peer.Status)];
         return all.Length == SilosInMemory.Ids.Length && all.All(peer => peer.IsQuiesced) && all.Select(peer => peer.LastIndex).Distinct().Count() == 1
-            && new WitnessFile(_silos.WitnessFolderOf(silo), Guid.Parse(Path.GetFileName(FileOf(silo)))).Read() is { } file
+            && new DurabilityMarkerFile(_silos.DurabilityMarkerFolderOf(silo), Guid.Parse(Path.GetFileName(FileOf(silo)))).Read() is { } file
             && file.Mark.Epoch == _silos[silo].Peers.Single().Status.Epoch && file.Mark.WriteSeq > 0;
     }
 
-    private string FileOf(string silo) => Directory.GetFiles(_silos.WitnessFolderOf(silo)).Single(file => !Path.HasExtension(file));
+    private string FileOf(string silo) => Directory.GetFiles(_silos.DurabilityMarkerFolderOf(silo)).Single(file => !Path.HasExtension(file));
 
     private string? ReadFile(string silo) => File.ReadAllText(FileOf(silo));
 
@@ -241,27 +241,27 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         for (int i = 0; i < 8; i++)
         {
             key = $"key-{_puts++}";
-            using var patience = new CancellationTokenSource(Patience);
-            CommandAnswer answer;
+            using var timeout = new CancellationTokenSource(WaitTimeout);
+            CommandAnswer response;
             do
             {
-                answer = await _silos[silo].Gateway.ExecuteAsync(
-                    new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, patience.Token);
+                response = await _silos[silo].Gateway.ExecuteAsync(
+                    new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, timeout.Token);
             }
-            while (answer.Result.Error != ErrorCode.Ok);
+            while (response.Result.Error != ErrorCode.Ok);
         }
         return key;
     }
 
     private async Task<string?> GetAsync(string silo, string key)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            QueryAnswer answer = await _silos[silo].Gateway.QueryAsync(
-                new Query { GetConfig = new GetConfig { Key = key } }, patience.Token);
-            if (answer.Error == ErrorCode.Ok)
-                return answer.Entries.Single().Value.ToStringUtf8();
+            QueryAnswer response = await _silos[silo].Gateway.QueryAsync(
+                new Query { GetConfig = new GetConfig { Key = key } }, timeout.Token);
+            if (response.Error == ErrorCode.Ok)
+                return response.Entries.Single().Value.ToStringUtf8();
         }
     }
 
@@ -284,7 +284,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         long startedAt = TimeProvider.System.GetTimestamp();
         while (!condition())
         {
-            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < Patience, $"Timed out waiting until {what()}.");
+            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting until {what()}.");
             await Task.Delay(10);
         }
     }

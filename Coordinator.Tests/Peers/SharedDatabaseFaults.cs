@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Peers;
 /// </summary>
 public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Replica options that let an idle group quiesce. A quiesced group has no pending writes.</summary>
     protected static readonly ReplicaOptions Replica = new() { TickUs = 50_000, QuiesceElections = 2 };
@@ -24,7 +24,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
 
     protected string ConnectionString => server.ConnectionString(_database);
 
-    protected string WitnessFolder => _folder.FullName;
+    protected string DurabilityMarkerFolder => _folder.FullName;
 
     private protected EventLog Log { get; } = new([]);
 
@@ -160,9 +160,9 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     {
         string key = $"key-{++_puts}";
         var put = new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } };
-        using var patience = new CancellationTokenSource(Patience);
-        while ((await Gateway.ExecuteAsync(put, patience.Token)).Result.Error != ErrorCode.Ok)
-            patience.Token.ThrowIfCancellationRequested();
+        using var timeout = new CancellationTokenSource(WaitTimeout);
+        while ((await Gateway.ExecuteAsync(put, timeout.Token)).Result.Error != ErrorCode.Ok)
+            timeout.Token.ThrowIfCancellationRequested();
         return key;
     }
 
@@ -170,12 +170,12 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     protected async Task<string?> GetAsync(string key)
     {
         var get = new Query { GetConfig = new GetConfig { Key = key } };
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            QueryAnswer answer = await Gateway.QueryAsync(get, patience.Token);
-            if (answer.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
-                return answer.Entries.SingleOrDefault()?.Value.ToStringUtf8();
+            QueryAnswer response = await Gateway.QueryAsync(get, timeout.Token);
+            if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
+                return response.Entries.SingleOrDefault()?.Value.ToStringUtf8();
         }
     }
 
@@ -195,7 +195,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
         long startedAt = TimeProvider.System.GetTimestamp();
         while (!holds())
         {
-            if (TimeProvider.System.GetElapsedTime(startedAt) > Patience)
+            if (TimeProvider.System.GetElapsedTime(startedAt) > WaitTimeout)
                 Assert.Fail($"Timed out waiting until {what}. Peers: {string.Join("; ", Peers.Select(peer => peer.Status))}");
             await Task.Delay(20);
         }

@@ -124,7 +124,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         (string leader, _) = await LeaderAndOtherAsync();
         foreach (string silo in (string[])["d", "e"])
         {
-            ForwardedAnswer made = await Silos[silo].AnswerAsync(Make(4), CancellationToken.None);
+            ForwardedAnswer made = await Silos[silo].RespondAsync(Make(4), CancellationToken.None);
             Assert.Equal((ErrorCode.Ok, 4L), (made.PeerMade.Error, made.PeerMade.PeerId));
         }
 
@@ -137,7 +137,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     [Fact]
     public async Task A_late_request_from_an_earlier_leader_creates_a_non_member_peer_that_is_cleaned_up()
     {
-        ForwardedAnswer late = await Silos["d"].AnswerAsync(Make(2), CancellationToken.None);
+        ForwardedAnswer late = await Silos["d"].RespondAsync(Make(2), CancellationToken.None);
         Assert.Equal((ErrorCode.Ok, 2L), (late.PeerMade.Error, late.PeerMade.PeerId));
 
         await UntilNothingIsStoredAsync("d");
@@ -151,8 +151,8 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     {
         ForwardedRequest foreign = Make(4);
         foreign.MakePeer.ClusterId = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
-        ForwardedAnswer refused = await Silos["d"].AnswerAsync(foreign, CancellationToken.None);
-        Assert.Equal(ErrorCode.SiloUnreachable, refused.PeerMade.Error);
+        ForwardedAnswer rejected = await Silos["d"].RespondAsync(foreign, CancellationToken.None);
+        Assert.Equal(ErrorCode.SiloUnreachable, rejected.PeerMade.Error);
         Assert.Empty(await StoredPeersAsync("d"));
     }
 
@@ -201,10 +201,10 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     /// Stops a silo during a request. The silo is disconnected immediately, but the request handler cannot wait for the
     /// stop to complete.
     /// </summary>
-    private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer answer)
+    private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer response)
     {
         killed ??= Silos.StopAsync(silo);
-        return answer;
+        return response;
     }
 
     private ForwardedRequest Make(long peer) => new()

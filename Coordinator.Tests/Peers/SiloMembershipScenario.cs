@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>Provides a cluster of silos and helper methods for membership change tests.</summary>
 public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime, IPeersApart
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     protected static readonly string[] Five = ["a", "b", "c", "d", "e"];
 
     /// <summary>The silo of each lost peer, by peer ID.</summary>
@@ -54,7 +54,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     private protected async Task FoundAsync()
     {
         await Silos.StartAsync(SilosInMemory.Ids);
-        await Task.WhenAll(SilosInMemory.Ids.Select(Silos.Joined)).WaitAsync(Patience);
+        await Task.WhenAll(SilosInMemory.Ids.Select(Silos.Joined)).WaitAsync(WaitTimeout);
         await PutAsync("a", "founded");
     }
 
@@ -69,11 +69,11 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
                 continue;
             await Silos.StopAsync(silo);
             await Silos.StartAsync(silo);
-            await Silos.Joined(silo).WaitAsync(Patience);
+            await Silos.Joined(silo).WaitAsync(WaitTimeout);
             await PutAsync(silo, "extended");
         }
         await Silos.StartAsync(more);
-        await Task.WhenAll(more.Select(Silos.Joined)).WaitAsync(Patience);
+        await Task.WhenAll(more.Select(Silos.Joined)).WaitAsync(WaitTimeout);
     }
 
     /// <summary>
@@ -82,13 +82,13 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     private protected async Task<long> AddAsync(string asked, string silo, long replaces = 0, Guid? nonce = null, bool learner = false)
     {
         ClusterRequest request = Add(silo, replaces, nonce ?? Guid.NewGuid(), learner);
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            ClusterAnswer answer = await AskAsync(asked, request);
-            if (answer.Error == ErrorCode.Ok)
-                return answer.PeerId;
-            Assert.True(PeerChangeErrors.IsRetryable(answer.Error), $"{answer.Error}: {answer.Message}");
+            ClusterAnswer response = await AskAsync(asked, request);
+            if (response.Error == ErrorCode.Ok)
+                return response.PeerId;
+            Assert.True(PeerChangeErrors.IsRetryable(response.Error), $"{response.Error}: {response.Message}");
             await Task.Delay(50, limit.Token);
         }
     }
@@ -203,7 +203,7 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
 
     private protected static async Task UntilAsync(Func<Task<bool>> holds, Func<string> what)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(WaitTimeout);
         while (!await holds())
         {
             Assert.False(limit.IsCancellationRequested, $"Timed out waiting for this condition: {what()}");

@@ -17,7 +17,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         // The new peers are full members: two of them form a quorum after one restarts.
         await Silos.StopAsync("a", "b");
         await Silos.StartAsync("a");
-        await Silos.Joined("a").WaitAsync(Patience);
+        await Silos.Joined("a").WaitAsync(WaitTimeout);
         await PutAsync("a", "with the new one");
     }
 
@@ -26,22 +26,22 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     {
         await ExtendAsync("d");
         await NoticeAsync("d", "You can add a peer");
-        using var leaving = new CancellationTokenSource(Patience);
+        using var leaving = new CancellationTokenSource(WaitTimeout);
         var watch = new Watch { Config = new WatchConfig { Key = "key", FromRevision = Silos["a"].Gateway.GetStatus().Revision + 1 } };
         await using IAsyncEnumerator<WatchPage> pages =
             Silos["d"].Gateway.WatchAsync(watch, leaving.Token).GetAsyncEnumerator(leaving.Token);
-        await ToldAsync("by the leader's silo");
+        await WaitUntilReportedAsync("by the leader's silo");
 
         await AddAsync("d", "d", replaces: 3);
         await UntilVotersAreAsync(("a", 1), ("b", 2), ("d", 4));
         await NoticeAsync("c", "You can add a peer");
-        await ToldAsync("by its own peer");
+        await WaitUntilReportedAsync("by its own peer");
 
         await AddAsync("a", "c", replaces: 4);
         await UntilVotersAreAsync(("a", 1), ("b", 2), ("c", 5));
-        await ToldAsync("by the leader's silo again");
+        await WaitUntilReportedAsync("by the leader's silo again");
 
-        async Task ToldAsync(string value)
+        async Task WaitUntilReportedAsync(string value)
         {
             await PutAsync("c", value);
             do
@@ -57,7 +57,11 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     public async Task A_new_peer_without_state_does_not_serve_requests()
     {
         await ExtendAsync("d");
-        var policy = new Command { PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } }, Identity = new Identity { Operator = true } };
+        var policy = new Command
+        {
+            PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } },
+            Identity = new Identity { Operator = true },
+        };
         Assert.Equal(ErrorCode.Ok, (await Silos["d"].Gateway.ExecuteAsync(policy, CancellationToken.None)).Result.Error);
         Silos.Lose = (_, envelope) => envelope.Message.Type == MessageType.Snap;
         await AddAsync("a", "d");
@@ -68,8 +72,8 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
 
         var read = new Query { Serializable = true, GetConfig = new GetConfig { Key = "key" }, Identity = new Identity { Operator = true } };
         Assert.Equal(ErrorCode.Ok, (await Silos["d"].Gateway.QueryAsync(read, CancellationToken.None)).Error);
-        QueryAnswer? refusal = await Silos["d"].Gateway.AuthorizeAsync(new Identity { Name = "anybody" }, Permission.Administer, CancellationToken.None);
-        Assert.Equal(ErrorCode.PermissionDenied, refusal?.Error);
+        QueryAnswer? rejection = await Silos["d"].Gateway.AuthorizeAsync(new Identity { Name = "anybody" }, Permission.Administer, CancellationToken.None);
+        Assert.Equal(ErrorCode.PermissionDenied, rejection?.Error);
     }
 
     [Fact]
@@ -95,7 +99,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await UntilNothingIsStoredAsync("b");
         Assert.Equal(1, Assert.Single(await StoredPeersAsync("a")));
         await Silos.StartAsync("a");
-        await Silos.Joined("a").WaitAsync(Patience);
+        await Silos.Joined("a").WaitAsync(WaitTimeout);
         await UntilNothingIsStoredAsync("a");
         await PutAsync("a", "shrunk");
         await UntilToleratedAsync(3, 3, 1);
@@ -153,19 +157,19 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         string[] followers = [.. SilosInMemory.Ids.Where(silo => silo != leader)];
         foreach (string asked in Five.Where(Silos.IsUp))
         {
-            await RefusedAsync(asked, Add("x", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "Server x is not listed");
-            await RefusedAsync(asked, Add("", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "\"silo\"");
-            await RefusedAsync(asked, Add("e", 0, Guid.NewGuid()), ErrorCode.SiloUnreachable, "Server e");
-            await RefusedAsync(asked, Add("b", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 2");
-            await RefusedAsync(asked, Add("d", 99, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
-            await RefusedAsync(asked, Remove(99), ErrorCode.PeerNotFound, "");
+            await RejectedAsync(asked, Add("x", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "Server x is not listed");
+            await RejectedAsync(asked, Add("", 0, Guid.NewGuid()), ErrorCode.SiloNotFound, "\"silo\"");
+            await RejectedAsync(asked, Add("e", 0, Guid.NewGuid()), ErrorCode.SiloUnreachable, "Server e");
+            await RejectedAsync(asked, Add("b", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 2");
+            await RejectedAsync(asked, Add("d", 99, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
+            await RejectedAsync(asked, Remove(99), ErrorCode.PeerNotFound, "");
         }
         var nonce = Guid.NewGuid();
         Assert.Equal(4, await AddAsync(leader, "d", nonce: nonce, learner: true));
-        await RefusedAsync(leader, Add("d", 0, nonce), ErrorCode.RequestMismatch, "learner");
-        await RefusedAsync(leader, Add("b", 0, nonce, learner: true), ErrorCode.RequestMismatch, "at d.");
-        await RefusedAsync(leader, Add("d", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 4");
-        await RefusedAsync(leader, Add("d", 4, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
+        await RejectedAsync(leader, Add("d", 0, nonce), ErrorCode.RequestMismatch, "learner");
+        await RejectedAsync(leader, Add("b", 0, nonce, learner: true), ErrorCode.RequestMismatch, "at d.");
+        await RejectedAsync(leader, Add("d", 0, Guid.NewGuid()), ErrorCode.PeerChangeRefused, "has peer 4");
+        await RejectedAsync(leader, Add("d", 4, Guid.NewGuid()), ErrorCode.PeerNotFound, "not a voter");
 
         // With one of three voters offline, the quorum needs both of the others.
         await Silos.StopAsync(followers[0]);
@@ -197,13 +201,13 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
             + string.Join(", ", Five.Where(Silos.IsUp).Select(silo => (silo, status: Silos[silo].Gateway.GetStatus()))
                 .Select(one => $"{one.silo} reports {one.status.VotersCaughtUp} of {one.status.Voters}, {one.status.FailuresTolerated}")));
 
-    private async Task RefusedAsync(string asked, ClusterRequest request, ErrorCode code, string text)
+    private async Task RejectedAsync(string asked, ClusterRequest request, ErrorCode code, string text)
     {
-        ClusterAnswer answer = new();
+        ClusterAnswer response = new();
         await UntilAsync(
-            async () => (answer = await AskAsync(asked, request)).Error is not (ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.PeerChangeInProgress),
-            () => answer.Error.ToString());
-        Assert.Equal(code, answer.Error);
-        Assert.Contains(text, answer.Message, StringComparison.Ordinal);
+            async () => (response = await AskAsync(asked, request)).Error is not (ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.PeerChangeInProgress),
+            () => response.Error.ToString());
+        Assert.Equal(code, response.Error);
+        Assert.Contains(text, response.Message, StringComparison.Ordinal);
     }
 }

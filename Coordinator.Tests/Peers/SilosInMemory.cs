@@ -19,13 +19,13 @@ internal sealed class SilosInMemory(PostgresServer server)
 {
     public static readonly string[] Ids = ["a", "b", "c"];
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("silos-");
     private readonly ConcurrentDictionary<string, SiloGroups> _up = new(StringComparer.Ordinal);
     private readonly Dictionary<string, (Task<Guid> Joined, CancellationTokenSource Stopping)> _joining = [];
     private readonly Dictionary<string, string> _databases = [];
-    private readonly ConcurrentDictionary<string, SiloFacts> _told = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, SiloFacts> _reported = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Intercepts a request before it is delivered. Returns a substitute response, or null to deliver the request.
@@ -33,11 +33,11 @@ internal sealed class SilosInMemory(PostgresServer server)
     public Func<string, string, ForwardedRequest, ForwardedAnswer?> Interfere { get; set; } = (_, _, _) => null;
 
     /// <summary>
-    /// Blocks bootstrap requests from all silos except <paramref name="founder"/>, so that they cannot learn the
+    /// Blocks bootstrap requests from all silos except <paramref name="bootstrapper"/>, so that they cannot learn the
     /// cluster's identity or that it has been bootstrapped.
     /// </summary>
-    public void TellOfClusterOnly(string founder) => Interfere = (own, _, request) =>
-        own != founder && request.Bootstrap is not null ? Failure(ErrorCode.NoQuorum) : null;
+    public void ReportClusterOnly(string bootstrapper) => Interfere = (own, _, request) =>
+        own != bootstrapper && request.Bootstrap is not null ? Failure(ErrorCode.NoQuorum) : null;
 
     /// <summary>
     /// Intercepts a response after the target silo has processed the request. Returns a substitute response, or null to
@@ -104,7 +104,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 // Repeat if the other silo has published a newer status in the meantime, because a real connection
                 // delivers updates in order.
                 SiloFacts? heard = null;
-                while (_told.TryGetValue(other, out SiloFacts? facts) && !ReferenceEquals(facts, heard))
+                while (_reported.TryGetValue(other, out SiloFacts? facts) && !ReferenceEquals(facts, heard))
                     group.FactsReceived(other, heard = facts);
             }
             var stopping = new CancellationTokenSource();
@@ -132,7 +132,7 @@ internal sealed class SilosInMemory(PostgresServer server)
                 // All databases share one server and one disk, so transferring leadership would not avoid slow storage.
                 StorageBudgetElections = 0,
             },
-            Witness = new WitnessOptions { Folder = WitnessFolderOf(silo), TrustStorage = TrustStorage },
+            Witness = new WitnessOptions { Folder = DurabilityMarkerFolderOf(silo), TrustStorage = TrustStorage },
             ReplaceLostPeersAfter = ReplaceLostPeersAfter,
             LeaderTimeout = LeaderTimeout,
             Restore = Restore(silo),
@@ -146,7 +146,7 @@ internal sealed class SilosInMemory(PostgresServer server)
         return database;
     }
 
-    public string WitnessFolderOf(string silo) => Path.Combine(_folder.FullName, silo);
+    public string DurabilityMarkerFolderOf(string silo) => Path.Combine(_folder.FullName, silo);
 
     /// <summary>Stops the silos as if they were killed. Data that has not been persisted is lost.</summary>
     public async Task StopAsync(params string[] silos)
@@ -161,7 +161,7 @@ internal sealed class SilosInMemory(PostgresServer server)
             await stopping.CancelAsync();
             await ((Task)joined).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await group.DisposeAsync();
-            _told.TryRemove(silo, out _);
+            _reported.TryRemove(silo, out _);
             stopping.Dispose();
         }
     }
@@ -192,7 +192,7 @@ internal sealed class SilosInMemory(PostgresServer server)
         AskAsync = (silo, request, abandoned) => AskAsync(own, silo, request, abandoned),
         Tell = facts =>
         {
-            _told[own] = facts;
+            _reported[own] = facts;
             foreach ((string silo, SiloGroups other) in _up)
             {
                 if (silo == own || !_up.ContainsKey(own))
@@ -209,12 +209,12 @@ internal sealed class SilosInMemory(PostgresServer server)
     private async Task<ForwardedAnswer> AskAsync(
         string own, string silo, ForwardedRequest request, CancellationToken abandoned)
     {
-        if (Interfere(own, silo, request) is { } answer)
-            return answer;
+        if (Interfere(own, silo, request) is { } response)
+            return response;
         if (!_up.TryGetValue(silo, out SiloGroups? other))
             return Failure(ErrorCode.NoQuorum);
-        ForwardedAnswer told = await other.AnswerAsync(request, abandoned);
-        return Swallow(own, silo, request) ?? told;
+        ForwardedAnswer reported = await other.AnswerAsync(request, abandoned);
+        return Swallow(own, silo, request) ?? reported;
     }
 
     /// <summary>
@@ -224,22 +224,22 @@ internal sealed class SilosInMemory(PostgresServer server)
     public static async Task<CommandAnswer> ExecuteAsync(GroupGateway gateway, Command command)
     {
         long startedAt = Stopwatch.GetTimestamp();
-        CommandAnswer answer;
+        CommandAnswer response;
         do
-            answer = await gateway.ExecuteAsync(command, CancellationToken.None).WaitAsync(Patience);
-        while (IsLeaderless(answer.Result.Error) && Stopwatch.GetElapsedTime(startedAt) < Patience);
-        return answer;
+            response = await gateway.ExecuteAsync(command, CancellationToken.None).WaitAsync(WaitTimeout);
+        while (IsLeaderless(response.Result.Error) && Stopwatch.GetElapsedTime(startedAt) < WaitTimeout);
+        return response;
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
     public static async Task<QueryAnswer> QueryAsync(GroupGateway gateway, Query query)
     {
         long startedAt = Stopwatch.GetTimestamp();
-        QueryAnswer answer;
+        QueryAnswer response;
         do
-            answer = await gateway.QueryAsync(query, CancellationToken.None).WaitAsync(Patience);
-        while (IsLeaderless(answer.Error) && Stopwatch.GetElapsedTime(startedAt) < Patience);
-        return answer;
+            response = await gateway.QueryAsync(query, CancellationToken.None).WaitAsync(WaitTimeout);
+        while (IsLeaderless(response.Error) && Stopwatch.GetElapsedTime(startedAt) < WaitTimeout);
+        return response;
     }
 
     private static bool IsLeaderless(ErrorCode code) => code is ErrorCode.NoQuorum or ErrorCode.NotLeader or ErrorCode.OutcomeUnknown;

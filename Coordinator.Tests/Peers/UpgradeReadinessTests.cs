@@ -37,7 +37,7 @@ public sealed class UpgradeReadinessTests
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next), Group(possible: FeatureLevels.Known)]));
         Assert.Equal(
             "Peer 2 of group 1 (c) is not responding, so its supported feature level is unknown.",
-            UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next, silent: true)]));
+            UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: Next, unresponsive: true)]));
         Assert.Equal(
             "Group 1 currently has no leader, and all groups must be upgraded together.",
             UpgradeReadiness.WhyNot(Next, Upgraded, [Group(possible: 0, state: "follower")]));
@@ -48,12 +48,12 @@ public sealed class UpgradeReadinessTests
     [InlineData(0, 10, false)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, true)]
     [InlineData(FeatureLevels.Known, Next, false)]
-    public void A_silo_is_only_assigned_peers_whose_feature_level_it_supports(int told, int level, bool applies) =>
-        Assert.Equal(applies, UpgradeReadiness.Applies(told, level));
+    public void A_silo_is_only_assigned_peers_whose_feature_level_it_supports(int reported, int level, bool applies) =>
+        Assert.Equal(applies, UpgradeReadiness.Applies(reported, level));
 
     [Fact]
     public void A_group_that_already_has_the_feature_level_is_not_checked_again() =>
-        Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(level: Next, possible: 0, silent: true)]));
+        Assert.Null(UpgradeReadiness.WhyNot(Next, Upgraded, [Group(level: Next, possible: 0, unresponsive: true)]));
 
     [Theory]
     [InlineData(9, 10, 10)]
@@ -68,7 +68,7 @@ public sealed class UpgradeReadinessTests
         new() { Group = group, Peers = [], FeatureLevel = level, PossibleFeatureLevel = possible };
 
     /// <summary>Creates a view of group 1, with leader peer 1 on silo b and peer 2 on silo c.</summary>
-    private static GroupView Group(int possible, int level = FeatureLevels.Known, bool silent = false, string state = "leader")
+    private static GroupView Group(int possible, int level = FeatureLevels.Known, bool unresponsive = false, string state = "leader")
     {
         ClusterTransport transport = new()
         {
@@ -84,7 +84,7 @@ public sealed class UpgradeReadinessTests
         leader.Members.Add(new MemberFact { PeerId = 1, StorageId = leader.StorageId, Silo = "b", Voter = true });
         leader.Members.Add(new MemberFact { PeerId = 2, StorageId = StorageOf(2), Silo = "c", Voter = true });
         others.Update("b", new SiloFacts(), [leader]);
-        others.Update("c", new SiloFacts(), silent ? [] : [Fact(2, "follower", level)]);
+        others.Update("c", new SiloFacts(), unresponsive ? [] : [Fact(2, "follower", level)]);
         return GroupView.Of(1, [], others);
     }
 

@@ -22,10 +22,10 @@ public sealed class WatchPageSplitterTests
     public void A_batch_of_events_is_split_when_it_exceeds_the_size_limit_by_one_byte()
     {
         WatchPage fits = Page(next: 9, (8, 1000), (8, 0));
-        int room = WatchPageSplitter.PartBytesMax - fits.Events.Sum(told => told.CalculateSize() + 8);
+        int room = WatchPageSplitter.MaxPartBytes - fits.Events.Sum(reported => reported.CalculateSize() + 8);
         // Longer values have longer length prefixes in the value, the entry and the event.
         int value = room - 20;
-        while (Size(Page(next: 9, (8, 1000), (8, value))) < WatchPageSplitter.PartBytesMax)
+        while (Size(Page(next: 9, (8, 1000), (8, value))) < WatchPageSplitter.MaxPartBytes)
             value++;
 
         int[] parts = [.. new[] { value, value + 1 }
@@ -50,20 +50,20 @@ public sealed class WatchPageSplitterTests
     {
         WatchPage whole = Page(next: 12, [.. Enumerable.Repeat((10L, 900_000), 12), (11, 10)]);
         var position = new WatchPosition(new Watch { Config = new WatchConfig { IsPrefix = true, FromRevision = 10, AfterKey = "" } });
-        List<string> told = [];
+        List<string> reported = [];
         for (int asked = 1; position.Next().Config.FromRevision < 12; asked++)
         {
             // Simulate what the other silo sends. Its replica always reads whole revisions.
-            WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(Rest(position.Next().Config.FromRevision), position.Next())).First();
-            Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.PartBytesMax);
+            WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(Rest(position.Next().Config.FromRevision), position.Next())).First();
+            Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.MaxPartBytes);
             // A silo that runs an earlier version cannot resume within a revision and resends the whole revision.
-            WatchPage page = WatchPageSplitter.WithoutTold(asked == 5 ? Rest(10) : sent, position.Next());
+            WatchPage page = WatchPageSplitter.WithoutDelivered(asked == 5 ? Rest(10) : sent, position.Next());
             position.Advance(page);
             WatchPage[] parts = [.. WatchPageSplitter.Split(page)];
-            told.AddRange(parts.SelectMany(part => part.Events).Select(change => change.Entry.Key));
+            reported.AddRange(parts.SelectMany(part => part.Events).Select(change => change.Entry.Key));
             Assert.Equal(page.Continues, parts[^1].Continues);
         }
-        Assert.Equal(whole.Events.Select(change => change.Entry.Key), told);
+        Assert.Equal(whole.Events.Select(change => change.Entry.Key), reported);
 
         WatchPage Rest(long revision)
         {
@@ -74,7 +74,7 @@ public sealed class WatchPageSplitterTests
         }
     }
 
-    private static int Size(WatchPage page) => page.Events.Sum(told => told.CalculateSize() + 8);
+    private static int Size(WatchPage page) => page.Events.Sum(reported => reported.CalculateSize() + 8);
 
     private static WatchPage Page(long next, params (long Revision, int Bytes)[] events) => new()
     {
@@ -82,13 +82,13 @@ public sealed class WatchPageSplitterTests
         NextRevision = next,
         Events =
         {
-            events.Select((told, i) => new ConfigEvent
+            events.Select((reported, i) => new ConfigEvent
             {
                 Entry = new ConfigEntry
                 {
                     Key = $"k{i:00}",
-                    ModifyRevision = told.Revision,
-                    Value = ByteString.CopyFrom(new byte[told.Bytes]),
+                    ModifyRevision = reported.Revision,
+                    Value = ByteString.CopyFrom(new byte[reported.Bytes]),
                 },
             }),
         },

@@ -31,21 +31,21 @@ public sealed class PostgresProxy : IAsyncDisposable
     public long RequestedBytes => _links.Sum(link => link.RequestedBytes);
 
     /// <summary>The number of bytes received from the server, whether or not they were forwarded.</summary>
-    public long AnsweredBytes => _links.Sum(link => link.AnsweredBytes);
+    public long CompletedBytes => _links.Sum(link => link.CompletedBytes);
 
     /// <summary>
     /// Holds back further requests on the currently open connections. New connections are not affected.
     /// </summary>
     public void HoldRequests() => ForEach(link => link.HoldRequests());
 
-    public void HoldAnswers() => ForEach(link => link.HoldAnswers());
+    public void HoldResponses() => ForEach(link => link.HoldResponses());
 
     public void Release() => ForEach(link => link.Release());
 
-    public void ReleaseAnswers() => ForEach(link => link.ReleaseAnswers());
+    public void ReleaseResponses() => ForEach(link => link.ReleaseResponses());
 
     /// <summary>Forwards the responses that are currently held, and continues to hold later ones.</summary>
-    public void PassHeldAnswers() => ForEach(link => link.PassHeldAnswers());
+    public void PassHeldResponses() => ForEach(link => link.PassHeldResponses());
 
     /// <summary>Closes the client side of the currently open connections.</summary>
     public void CutClients() => ForEach(link => link.CutClient());
@@ -117,10 +117,10 @@ public sealed class PostgresProxy : IAsyncDisposable
         private readonly Socket _client;
         private readonly Socket _server;
         private volatile TaskCompletionSource _requests = Open();
-        private volatile TaskCompletionSource _answers = Open();
+        private volatile TaskCompletionSource _responses = Open();
         private volatile bool _cut;
         private long _requestedBytes;
-        private long _answeredBytes;
+        private long _completedBytes;
 
         public Link(Socket client, Socket server)
         {
@@ -139,14 +139,14 @@ public sealed class PostgresProxy : IAsyncDisposable
                     }
                 });
             _ = PumpAsync(
-                _server, _client, () => _answers.Task, bytes => Interlocked.Add(ref _answeredBytes, bytes), _client.Dispose);
+                _server, _client, () => _responses.Task, bytes => Interlocked.Add(ref _completedBytes, bytes), _client.Dispose);
         }
 
         public bool IsCut => _cut;
 
         public long RequestedBytes => Interlocked.Read(ref _requestedBytes);
 
-        public long AnsweredBytes => Interlocked.Read(ref _answeredBytes);
+        public long CompletedBytes => Interlocked.Read(ref _completedBytes);
 
         // Held requests must reach the server even if the client disconnects.
         public void HoldRequests()
@@ -155,21 +155,21 @@ public sealed class PostgresProxy : IAsyncDisposable
             _requests = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         }
 
-        public void HoldAnswers() =>
-            _answers = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        public void HoldResponses() =>
+            _responses = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public void Release()
         {
             _requests.TrySetResult();
-            _answers.TrySetResult();
+            _responses.TrySetResult();
         }
 
-        public void ReleaseAnswers() => _answers.TrySetResult();
+        public void ReleaseResponses() => _responses.TrySetResult();
 
-        public void PassHeldAnswers()
+        public void PassHeldResponses()
         {
-            TaskCompletionSource held = _answers;
-            HoldAnswers();
+            TaskCompletionSource held = _responses;
+            HoldResponses();
             held.TrySetResult();
         }
 

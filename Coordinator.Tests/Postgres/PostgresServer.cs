@@ -15,7 +15,7 @@ public sealed class PostgresServer : IAsyncLifetime
 {
     private const string UserName = "coordinator_tests";
     private const int PageBytes = 8192;
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(5);
 
     private static readonly string Password = RandomNumberGenerator.GetHexString(32);
 
@@ -144,9 +144,9 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task StartAsync(params string[] settings)
     {
         long started = Stopwatch.GetTimestamp();
-        while (_process is null or { HasExited: true } || !await AnswersAsync())
+        while (_process is null or { HasExited: true } || !await IsRespondingAsync())
         {
-            if (Stopwatch.GetElapsedTime(started) > Patience)
+            if (Stopwatch.GetElapsedTime(started) > WaitTimeout)
             {
                 throw new TimeoutException($"PostgreSQL in {_folder} does not start.");
             }
@@ -222,7 +222,9 @@ public sealed class PostgresServer : IAsyncLifetime
         await StartAsync();
     }
 
-    /// <summary>Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.</summary>
+    /// <summary>
+    /// Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.
+    /// </summary>
     public async Task WrapTransactionIdsAsync()
     {
         await RunAsync("vacuumdb", "--all", "--freeze", "--maintenance-db", ConnectionInfo("postgres"));
@@ -286,7 +288,7 @@ public sealed class PostgresServer : IAsyncLifetime
         }
     }
 
-    private async Task<bool> AnswersAsync()
+    private async Task<bool> IsRespondingAsync()
     {
         try
         {

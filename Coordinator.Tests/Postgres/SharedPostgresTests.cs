@@ -18,10 +18,10 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     private const int StartedEvent = 1021;
     private const int AdoptedEvent = 1022;
     private const int NotRestartedEvent = 1024;
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private readonly SiloHome _home;
-    private readonly CancellationTokenSource _timeout = new(Patience);
+    private readonly CancellationTokenSource _timeout = new(WaitTimeout);
 
     public SharedPostgresTests(DataFolder folder) => _home = folder.Home;
 
@@ -201,7 +201,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     private PrivatePostgres Open(RecordedLog? log = null, string? folder = null) => new(
-        folder ?? _home.DataFolder, new PostgresOptions(null, "postgres", Patience), log ?? new RecordedLog(), TimeProvider.System);
+        folder ?? _home.DataFolder, new PostgresOptions(null, "postgres", WaitTimeout), log ?? new RecordedLog(), TimeProvider.System);
 
     private static int Count(RecordedLog log, int id) => log.Lines.Count(line => line.Id == id);
 

@@ -267,7 +267,7 @@ public sealed class FlowControlTests
         group.Heal();
         leader.Raft.ReportUnreachable(new PeerId(3));
         leader.Propose("x");
-        Assert.InRange(AppendsUntilRest(group, new Random(seed)), entries, 8 * entries);
+        Assert.InRange(AppendsUntilIdle(group, new Random(seed)), entries, 8 * entries);
         Assert.Equal(leader.LogTerms, group[3].LogTerms);
     }
 
@@ -275,7 +275,7 @@ public sealed class FlowControlTests
     /// Delivers messages in random order until the group is idle, and returns the number of append messages sent to
     /// peer 3.
     /// </summary>
-    private static int AppendsUntilRest(RaftGroup group, Random random)
+    private static int AppendsUntilIdle(RaftGroup group, Random random)
     {
         int appends = 0;
         List<Message> waiting = [];

@@ -82,15 +82,15 @@ public sealed class PaperReplicationTests
     [InlineData(2, 2, false, 0)]
     [InlineData(1, 2, true, 1)]
     [InlineData(2, 3, true, 2)]
-    public void A_follower_rejects_entries_unless_it_has_the_preceding_entry(long term, long index, bool refused, long hint)
+    public void A_follower_rejects_entries_unless_it_has_the_preceding_entry(long term, long index, bool rejected, long hint)
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 2], [], []]);
 
         group[1].Raft.Step(Append(new Term(3), term, index));
-        Message answer = group[1].Work().Single(m => m.Type == MessageType.AppResp);
+        Message response = group[1].Work().Single(m => m.Type == MessageType.AppResp);
 
-        Assert.Equal(refused, answer.Reject);
-        Assert.Equal(hint, answer.RejectHint);
+        Assert.Equal(rejected, response.Reject);
+        Assert.Equal(hint, response.RejectHint);
     }
 
     [Theory]

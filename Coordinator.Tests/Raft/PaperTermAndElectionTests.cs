@@ -270,9 +270,9 @@ public sealed class PaperTermAndElectionTests
     {
         RaftGroup group = RaftGroup.WithLogs([own, [], []]);
 
-        Message answer = AskForVote(group[1], Two, new Term(9), term, index);
+        Message response = AskForVote(group[1], Two, new Term(9), term, index);
 
-        Assert.Equal(granted, !answer.Reject);
+        Assert.Equal(granted, !response.Reject);
     }
 
     private static RaftGroup InState(RaftState state)

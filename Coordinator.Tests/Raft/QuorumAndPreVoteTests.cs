@@ -151,9 +151,9 @@ public sealed class QuorumAndPreVoteTests
 
         group[1].Raft.Step(PreVoteOf(2));
         group[1].Raft.Step(PreVoteOf(3));
-        IReadOnlyList<Message> answers = group[1].Work();
+        IReadOnlyList<Message> responses = group[1].Work();
 
-        Assert.Equal(2, answers.Count(m => m.Type == MessageType.PreVoteResp && !m.Reject && m.Term == new Term(5)));
+        Assert.Equal(2, responses.Count(m => m.Type == MessageType.PreVoteResp && !m.Reject && m.Term == new Term(5)));
         Assert.Equal(Term.Zero, group[1].Raft.Term);
         Assert.Equal(PeerId.None, group[1].Raft.Vote);
     }

@@ -29,10 +29,10 @@ public sealed class RaftOptionsTests
     [MemberData(nameof(Bad))]
     public void An_out_of_range_option_is_rejected_with_its_name(string option, RaftOptions options)
     {
-        ArgumentException refused = Assert.Throws<ArgumentException>(() => new RawNode(options));
+        ArgumentException rejected = Assert.Throws<ArgumentException>(() => new RawNode(options));
 
-        Assert.Equal(option, refused.ParamName);
-        Assert.StartsWith(option + " = ", refused.Message, StringComparison.Ordinal);
+        Assert.Equal(option, rejected.ParamName);
+        Assert.StartsWith(option + " = ", rejected.Message, StringComparison.Ordinal);
     }
 
     [Theory]

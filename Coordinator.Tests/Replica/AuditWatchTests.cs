@@ -20,7 +20,7 @@ public sealed class AuditWatchTests
         var random = new Random(1);
         SetPolicy(kept: 0);
         var position = new WatchPosition(From(0));
-        List<long> told = [];
+        List<long> reported = [];
         for (int round = 0; round < 60; round++)
         {
             WatchTicket ticket = _peer.Submit(position.Next());
@@ -34,15 +34,15 @@ public sealed class AuditWatchTests
         }
         Take(_peer.Submit(position.Next()));
 
-        Assert.Equal(Enumerable.Range(1, told.Count).Select(number => (long)number), told);
-        Assert.Equal(_peer.Machine.State.Audit.NextNumber - 1, told.Count);
+        Assert.Equal(Enumerable.Range(1, reported.Count).Select(number => (long)number), reported);
+        Assert.Equal(_peer.Machine.State.Audit.NextNumber - 1, reported.Count);
 
         void Take(WatchTicket ticket)
         {
             if (_peer.Waits(ticket))
                 return;
             WatchPage page = _peer.PageOf(ticket);
-            told.AddRange(page.Audit.Select(record => record.Number));
+            reported.AddRange(page.Audit.Select(record => record.Number));
             position.Advance(page);
         }
     }

@@ -16,12 +16,12 @@ public sealed class CatchingUpTests
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { SnapshotEntries = 50, TailEntries = 10 });
         // The slow follower's log is empty.
-        Answer(peer, new Message { Type = MessageType.AppResp, Reject = true, Index = MachineUnderTest.FirstIndex - 1 });
+        Response(peer, new Message { Type = MessageType.AppResp, Reject = true, Index = MachineUnderTest.FirstIndex - 1 });
         Snapshot sent = Assert.Single(peer.Sent, one => one.Message.Type == MessageType.Snap).Message.Snapshot!;
         Write(peer, 500);
         peer.Sent.Clear();
 
-        Answer(peer, new Message { Type = MessageType.AppResp, Index = sent.Index });
+        Response(peer, new Message { Type = MessageType.AppResp, Index = sent.Index });
 
         Assert.DoesNotContain(peer.Sent, one => one.Message.Type == MessageType.Snap);
         Message append = peer.Sent.First(one => one.To == Slow && one.Message.Type == MessageType.App).Message;
@@ -29,12 +29,12 @@ public sealed class CatchingUpTests
         Assert.False(append.Entries.IsEmpty);
 
         // After the follower catches up, the log shrinks to its usual length.
-        Answer(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
+        Response(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
         Write(peer, 100, andSlow: true);
         Assert.InRange(peer.Machine.Raft.LastIndex - peer.Machine.Raft.FirstIndex, 10, 80);
     }
 
-    private static void Answer(MachineUnderTest peer, Message answer) => peer.Receive(answer with { From = Slow, Term = peer.Machine.Raft.Term });
+    private static void Response(MachineUnderTest peer, Message response) => peer.Receive(response with { From = Slow, Term = peer.Machine.Raft.Term });
 
     private static void Write(MachineUnderTest peer, int count, bool andSlow = false)
     {
@@ -43,7 +43,7 @@ public sealed class CatchingUpTests
             peer.Turn(machine => machine.Submit(MachineUnderTest.Put("key")));
             Settle(peer);
             if (andSlow)
-                Answer(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
+                Response(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
         }
     }
 

@@ -54,7 +54,7 @@ public sealed class CrowdedLeaderTests
             [.. names.Select(name => MachineUnderTest.Ticket(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = 1_000_000 } }))];
         peer.Turn(machine => Array.ForEach(leases, machine.Submit));
         peer.WriteAll();
-        long[] ids = [.. leases.Select(lease => peer.Completed.Single(done => done.Ticket == lease).Answer.Result.Token)];
+        long[] ids = [.. leases.Select(lease => peer.Completed.Single(done => done.Ticket == lease).Response.Result.Token)];
         CommandTicket[] renewals =
             [.. names.Select((name, i) => MachineUnderTest.Ticket(new Command { RenewLease = new RenewLease { Name = name, LeaseId = ids[i] } }))];
 
@@ -70,7 +70,7 @@ public sealed class CrowdedLeaderTests
             afterUs: 400_000);
         peer.WriteAll();
 
-        Assert.All(renewals, renewal => Assert.Equal(Outcome.Done, peer.Completed.Single(done => done.Ticket == renewal).Answer.Result.Outcome));
+        Assert.All(renewals, renewal => Assert.Equal(Outcome.Done, peer.Completed.Single(done => done.Ticket == renewal).Response.Result.Outcome));
     }
 
     [Theory]
@@ -96,7 +96,7 @@ public sealed class CrowdedLeaderTests
         Assert.Empty(peer.Effects.KeptAlive);
         Assert.Equal(
             underWay == 600 ? [large] : [large, small],
-            peer.Completed.Where(done => done.Answer.Result.Error == ErrorCode.Overloaded).Select(done => done.Ticket));
+            peer.Completed.Where(done => done.Response.Result.Error == ErrorCode.Overloaded).Select(done => done.Ticket));
         Assert.DoesNotContain(peer.Completed, done => done.Ticket == release);
     }
 
@@ -115,8 +115,8 @@ public sealed class CrowdedLeaderTests
             Acknowledge(peer, 2);
         }
         peer.Sent.Clear();
-        Refusals(peer, new PeerId(3), ticks: 40, out int refused);
-        Assert.Equal(0, refused);
+        Rejections(peer, new PeerId(3), ticks: 40, out int rejected);
+        Assert.Equal(0, rejected);
 
         Acknowledge(peer, 3);
         peer.Turn(machine => machine.TransferLeadership(new PeerId(3)));
@@ -128,15 +128,15 @@ public sealed class CrowdedLeaderTests
     {
         MachineUnderTest peer = Leader(new ReplicaOptions());
         Acknowledge(peer, 3);
-        Refusals(peer, new PeerId(3), ticks: 100, out int refused);
-        Assert.InRange(refused, 1, 50);
+        Rejections(peer, new PeerId(3), ticks: 100, out int rejected);
+        Assert.InRange(rejected, 1, 50);
     }
 
     /// <summary>
     /// On each tick, requests a leadership transfer and submits a write, and counts the rejected writes. Voter 2
     /// acknowledges each write.
     /// </summary>
-    private static void Refusals(MachineUnderTest peer, PeerId to, int ticks, out int refused)
+    private static void Rejections(MachineUnderTest peer, PeerId to, int ticks, out int rejected)
     {
         for (int i = 0; i < ticks; i++)
         {
@@ -146,11 +146,11 @@ public sealed class CrowdedLeaderTests
             Acknowledge(peer, 2);
         }
         Assert.True(peer.Machine.IsLeader);
-        refused = peer.Completed.Count(done => done.Answer.Result.Error == ErrorCode.NotLeader);
+        rejected = peer.Completed.Count(done => done.Response.Result.Error == ErrorCode.NotLeader);
     }
 
     private static long SessionOf(MachineUnderTest peer, CommandTicket created) =>
-        peer.Completed.Single(done => done.Ticket == created).Answer.Result.SessionId;
+        peer.Completed.Single(done => done.Ticket == created).Response.Result.SessionId;
 
     private static CommandTicket Create(long ttlUs) => MachineUnderTest.Ticket(new Command { CreateSession = new CreateSession { TtlUs = ttlUs } });
 

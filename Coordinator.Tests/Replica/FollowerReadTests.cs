@@ -5,7 +5,8 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests linearizable reads that a follower serves locally at an index confirmed by the leader (Raft §6.4, safety rule 6).
+/// Tests linearizable reads that a follower serves locally at an index confirmed by the leader (Raft §6.4, safety rule
+/// 6).
 /// </summary>
 public sealed class FollowerReadTests
 {
@@ -21,8 +22,8 @@ public sealed class FollowerReadTests
         long epoch = Assert.NotNull(peer.Effects.ReadEpoch);
 
         peer.Turn(machine => machine.EpochRead(epoch, epoch));
-        Envelope answer = Assert.Single(peer.Sent, sent => sent.Message.Type == MessageType.ReadIndexResp);
-        Assert.Equal((Three, peer.Machine.Raft.CommitIndex), (answer.To, answer.Message.Index));
+        Envelope response = Assert.Single(peer.Sent, sent => sent.Message.Type == MessageType.ReadIndexResp);
+        Assert.Equal((Three, peer.Machine.Raft.CommitIndex), (response.To, response.Message.Index));
     }
 
     [Fact]
@@ -60,9 +61,9 @@ public sealed class FollowerReadTests
             Entries = [new Entry(term, index, EntryType.Normal, default)],
             Commit = index,
         });
-        (QueryTicket ticket, QueryAnswer answer) = Assert.Single(peer.Effects.Answered);
+        (QueryTicket ticket, QueryAnswer response) = Assert.Single(peer.Effects.Answered);
         Assert.Same(read, ticket);
-        Assert.Equal((ErrorCode.KeyNotFound, index), (answer.Error, answer.Position.Index));
+        Assert.Equal((ErrorCode.KeyNotFound, index), (response.Error, response.Position.Index));
     }
 
     [Fact]

@@ -17,8 +17,8 @@ public sealed class FollowerSilencesTests
         List<long> reported = [];
         for (long nowUs = 0; nowUs <= 10 * BaseUs; nowUs += 100)
         {
-            if (_silences.Check(Follower, heardUs: null, nowUs) is ReplicaWarning.FollowerSilent silent)
-                reported.Add(silent.SilentUs);
+            if (_silences.Check(Follower, heardUs: null, nowUs) is ReplicaWarning.FollowerSilent unresponsive)
+                reported.Add(unresponsive.SilentUs);
         }
         Assert.Equal([BaseUs, 2 * BaseUs, 4 * BaseUs, 8 * BaseUs], reported);
     }

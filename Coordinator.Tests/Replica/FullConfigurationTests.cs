@@ -24,12 +24,12 @@ public sealed class FullConfigurationTests
             Transaction = new Transaction { Else = { new ConfigOperation { Put = Put("b") } } },
         }).Error);
         // A retry still gets its original response, and other commands still work.
-        Assert.Equal((ErrorCode.Ok, 1), Answer(Do(last)));
+        Assert.Equal((ErrorCode.Ok, 1), Response(Do(last)));
         Assert.Equal(ErrorCode.Ok, Do(new Command { SessionId = session, RequestId = 2, AcquireLock = new AcquireLock { Name = "x" } }).Error);
 
         Assert.Equal(ErrorCode.Ok, Do(new Command { PutConfig = Put("a") }).Error);
         Assert.Equal(ErrorCode.Ok, Do(new Command { DeleteConfig = new DeleteConfig { Key = "a" } }).Error);
-        Assert.Equal((ErrorCode.Ok, 4), Answer(Do(new Command { PutConfig = Put("b") })));
+        Assert.Equal((ErrorCode.Ok, 4), Response(Do(new Command { PutConfig = Put("b") })));
     }
 
     [Fact]
@@ -101,10 +101,10 @@ public sealed class FullConfigurationTests
         Assert.Empty(peer.Completed);
         peer.Turn(machine => machine.Submit(MachineUnderTest.Ticket(new Command { SessionId = holder, ReleaseLock = new ReleaseLock { Name = "x" } })));
         peer.WriteAll();
-        Assert.Equal(Outcome.Granted, Assert.Single(peer.Completed, completed => completed.Ticket == repeat).Answer.Result.Outcome);
+        Assert.Equal(Outcome.Granted, Assert.Single(peer.Completed, completed => completed.Ticket == repeat).Response.Result.Outcome);
     }
 
-    private static (ErrorCode Error, long Revision) Answer(CommandResult result) => (result.Error, result.Revision);
+    private static (ErrorCode Error, long Revision) Response(CommandResult result) => (result.Error, result.Revision);
 
     private static PutConfig Put(string key) => new() { Key = key, Value = ByteString.CopyFrom(new byte[1000]) };
 
@@ -115,6 +115,6 @@ public sealed class FullConfigurationTests
         peer.Completed.Clear();
         peer.Turn(machine => machine.Submit(MachineUnderTest.Ticket(command)));
         peer.WriteAll();
-        return Assert.Single(peer.Completed).Answer.Result;
+        return Assert.Single(peer.Completed).Response.Result;
     }
 }

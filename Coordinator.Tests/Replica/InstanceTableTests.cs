@@ -35,8 +35,10 @@ public sealed class InstanceTableTests
     public void Rollout_fails_when_an_instance_reports_a_problem_or_stops_reporting_during_the_trial_period()
     {
         _table.Take(Report("well", new InstanceRelease { Id = "a", Key = "~releases/app/~release" }), term: 1, nowMs: 0);
-        InstanceReports answer = _table.Take(Report("ill", new InstanceRelease { Id = "a", Key = "~releases/app/~release", Problem = "It is unhealthy." }), term: 1, nowMs: 10);
-        Assert.Equal(("a", "~releases/app/~release", "ill: It is unhealthy."), (answer.Failed.Single().Id, answer.Failed[0].Key, answer.Failed[0].Reason));
+        InstanceReports response =
+            _table.Take(Report("ill", new InstanceRelease { Id = "a", Key = "~releases/app/~release", Problem = "It is unhealthy." }), term: 1, nowMs: 10);
+        Assert.Equal(("a", "~releases/app/~release", "ill: It is unhealthy."),
+            (response.Failed.Single().Id, response.Failed[0].Key, response.Failed[0].Reason));
 
         ReportInstance trying = Report("gone", new InstanceRelease { Id = "b", Key = "k", OnTrial = true });
         trying.NextMs = 1000;

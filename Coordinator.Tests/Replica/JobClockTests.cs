@@ -87,13 +87,16 @@ public sealed class JobClockTests
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: FeatureLevels.Jobs - 1);
         peer.Elect(voter: 0);
         foreach ((Command command, string what) in new[]
-            { (Claim(1, request: 1), "A lock for a job run"), (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob") })
+            {
+                (Claim(1, request: 1), "A lock for a job run"),
+                (new Command { ChangeJob = new ChangeJob { Name = "j", Change = JobChange.Pause } }, "ChangeJob"),
+            })
         {
             CommandTicket ticket = MachineUnderTest.Ticket(command);
             peer.Turn(machine => machine.Submit(ticket));
-            CommandAnswer answer = Assert.Single(peer.Completed, done => done.Ticket == ticket).Answer;
-            Assert.Equal(ErrorCode.MemberNotUpgraded, answer.Result.Error);
-            Assert.StartsWith($"{what} requires feature level 10", answer.Message, StringComparison.Ordinal);
+            CommandAnswer response = Assert.Single(peer.Completed, done => done.Ticket == ticket).Response;
+            Assert.Equal(ErrorCode.MemberNotUpgraded, response.Result.Error);
+            Assert.StartsWith($"{what} requires feature level 10", response.Message, StringComparison.Ordinal);
         }
     }
 
@@ -117,6 +120,6 @@ public sealed class JobClockTests
         CommandTicket ticket = MachineUnderTest.Ticket(command);
         _peer.Turn(machine => machine.Submit(ticket));
         _peer.WriteAll();
-        return _peer.Completed.Single(done => done.Ticket == ticket).Answer.Result;
+        return _peer.Completed.Single(done => done.Ticket == ticket).Response.Result;
     }
 }

@@ -116,7 +116,7 @@ public sealed class JobWatchTests
                 group.Put(session, job: $"job-{i}");
         }
         const int changes = 50_000;
-        int told = 0;
+        int reported = 0;
 
         TimeSpan spent = ThreadTime.Of(() =>
         {
@@ -124,11 +124,11 @@ public sealed class JobWatchTests
             {
                 long seen = group.Log.LastIndex;
                 group.Change(JobChange.Pause, $"job-{i % 1_000}");
-                told += sessions.Sum(session => group.Told(session, seen)!.Jobs.Count);
+                reported += sessions.Sum(session => group.Reported(session, seen)!.Jobs.Count);
             }
         });
 
-        Assert.Equal(2 * changes, told);
+        Assert.Equal(2 * changes, reported);
         Assert.True(spent < TimeSpan.FromSeconds(4), $"The lookups took {spent.TotalSeconds:f1} s of CPU time.");
     }
 
@@ -157,15 +157,15 @@ public sealed class JobWatchTests
         var position = new WatchPosition(Jobs(session));
         WatchTicket first = peer.Submit(position.Next());
         peer.ConfirmRound();
-        List<string> told = [];
+        List<string> reported = [];
         for (WatchTicket ticket = first; !peer.Waits(ticket); ticket = peer.Submit(position.Next()))
         {
             WatchPage page = peer.PageOf(ticket);
             Assert.InRange(page.Jobs.Count, 1, 4);
-            told.AddRange(page.Jobs.Select(job => job.Name));
+            reported.AddRange(page.Jobs.Select(job => job.Name));
             position.Advance(page);
         }
-        Assert.Equal(names, told);
+        Assert.Equal(names, reported);
     }
 
     private static Watch Jobs(long session) => new() { Jobs = new ObserveJobs { SessionId = session } };

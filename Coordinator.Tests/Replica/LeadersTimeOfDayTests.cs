@@ -26,7 +26,7 @@ public sealed class LeadersTimeOfDayTests
         peer.WriteAll();
 
         // This replica applied the leader's time, which is the same value that other replicas read from the log.
-        Assert.Equal(ErrorCode.Ok, peer.Completed.Single(done => done.Ticket == ticket).Answer.Result.Error);
+        Assert.Equal(ErrorCode.Ok, peer.Completed.Single(done => done.Ticket == ticket).Response.Result.Error);
         Assert.Equal(level >= FeatureLevels.TimesOfDay ? expected : 0, peer.Machine.State.UnixMs);
     }
 }

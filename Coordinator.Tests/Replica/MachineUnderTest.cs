@@ -68,7 +68,7 @@ internal sealed class MachineUnderTest
     /// <summary>The messages sent to other peers since the test last cleared the list.</summary>
     public List<Envelope> Sent { get; } = [];
 
-    public List<(CommandTicket Ticket, CommandAnswer Answer)> Completed { get; } = [];
+    public List<(CommandTicket Ticket, CommandAnswer Response)> Completed { get; } = [];
 
     public List<ReplicaWarning> Warnings { get; } = [];
 
@@ -157,16 +157,16 @@ internal sealed class MachineUnderTest
         WriteAll();
         if (voter != 0)
         {
-            Answer(voter, MessageType.PreVoteResp, Machine.Raft.Term.Next);
+            Response(voter, MessageType.PreVoteResp, Machine.Raft.Term.Next);
             WriteAll();
-            Answer(voter, MessageType.VoteResp, Machine.Raft.Term);
+            Response(voter, MessageType.VoteResp, Machine.Raft.Term);
         }
         Assert.True(Machine.IsLeader);
     }
 
     private PeerReport ReportOf(PeerId peer) => Reports.GetValueOrDefault(peer) ?? new PeerReport(FeatureLevels.Known, 0, 0);
 
-    private void Answer(long voter, MessageType type, Term term) =>
+    private void Response(long voter, MessageType type, Term term) =>
         Receive(new Message { Type = type, From = new PeerId(voter), Term = term });
 
     public static Guid StorageIdOf(PeerId peer) => new((int)peer.Value, 0, 0, new byte[8]);

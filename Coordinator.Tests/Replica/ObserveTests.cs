@@ -97,11 +97,11 @@ public sealed class ObserveTests
         Assert.True(_peer.Waits(ticket));
         _peer.ConfirmRound();
 
-        SessionNotices told = _peer.PageOf(ticket).Session;
+        SessionNotices reported = _peer.PageOf(ticket).Session;
 
-        Assert.Equal((session, session), (told.SessionId, told.Notice));
-        Assert.Equal(["z", "a"], told.Holdings.Select(holding => holding.Name));
-        Assert.Equal((second, second, 2L), (told.Holdings[1].Token, told.Holdings[1].EntryIndex, told.Holdings[1].RequestId));
+        Assert.Equal((session, session), (reported.SessionId, reported.Notice));
+        Assert.Equal(["z", "a"], reported.Holdings.Select(holding => holding.Name));
+        Assert.Equal((second, second, 2L), (reported.Holdings[1].Token, reported.Holdings[1].EntryIndex, reported.Holdings[1].RequestId));
     }
 
     [Fact]

@@ -59,12 +59,12 @@ public sealed class OpenCommandsTests
     [Fact]
     public void Command_with_AwaitsDecision_does_not_time_out_and_completes_when_its_entry_is_applied()
     {
-        CommandTicket told = Appended(5, One);
+        CommandTicket reported = Appended(5, One);
         CommandTicket patient = Appended(6, One);
         CommandTicket next = Appended(7, One);
         (patient.AwaitsDecision, next.DeadlineUs) = (true, 200);
         _open.TakeOverdue(100, _lost);
-        Assert.Equal([told], _lost);
+        Assert.Equal([reported], _lost);
         Assert.Same(patient, _open.Match(6, One, []));
         Assert.Same(next, _open.Match(7, One, []));
     }

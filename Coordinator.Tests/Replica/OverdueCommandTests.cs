@@ -19,21 +19,21 @@ public sealed class OverdueCommandTests
         _peer.Elect(voter: 2);
         CommandTicket create = Submit(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } });
         Acknowledge();
-        _session = AnswerOf(create)!.SessionId;
+        _session = ResponseOf(create)!.SessionId;
     }
 
     [Fact]
     public void Acquire_request_with_AwaitsDecision_receives_its_outcome_even_after_the_command_timeout()
     {
-        CommandTicket told = Submit(Acquire("a"));
+        CommandTicket reported = Submit(Acquire("a"));
         CommandTicket undoing = Submit(Acquire("b"));
         _peer.Turn(_ => undoing.AwaitsDecision = true);
         Wait(Options.CommandTimeoutUs);
-        Assert.Equal(ErrorCode.OutcomeUnknown, AnswerOf(told)!.Error);
-        Assert.Null(AnswerOf(undoing));
+        Assert.Equal(ErrorCode.OutcomeUnknown, ResponseOf(reported)!.Error);
+        Assert.Null(ResponseOf(undoing));
 
         Acknowledge();
-        Assert.Equal(Outcome.Granted, AnswerOf(undoing)!.Outcome);
+        Assert.Equal(Outcome.Granted, ResponseOf(undoing)!.Outcome);
     }
 
     [Fact]
@@ -43,17 +43,17 @@ public sealed class OverdueCommandTests
         Command other = new() { PutConfig = new PutConfig { Key = "large", Value = ByteString.CopyFrom(new byte[1000]) } };
         CommandTicket filling = Submit(other);
         Acknowledge();
-        Assert.Equal(ErrorCode.Ok, AnswerOf(filling)!.Error);
-        Assert.Equal(ErrorCode.ConfigurationFull, AnswerOf(Submit(put))!.Error);
+        Assert.Equal(ErrorCode.Ok, ResponseOf(filling)!.Error);
+        Assert.Equal(ErrorCode.ConfigurationFull, ResponseOf(Submit(put))!.Error);
 
         Assert.Equal(ErrorCode.Ok, Do(new Command { DeleteConfig = new DeleteConfig { Key = "large" } }).Error);
         Submit(other);
         CommandTicket first = Submit(put);
         Wait(Options.CommandTimeoutUs);
-        Assert.Equal(ErrorCode.OutcomeUnknown, AnswerOf(first)!.Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, ResponseOf(first)!.Error);
         CommandTicket again = Submit(put);
         Acknowledge();
-        Assert.Equal((ErrorCode.Ok, 4), (AnswerOf(again)!.Error, AnswerOf(again)!.Revision));
+        Assert.Equal((ErrorCode.Ok, 4), (ResponseOf(again)!.Error, ResponseOf(again)!.Revision));
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class OverdueCommandTests
         Assert.Equal(Outcome.Granted, Do(Acquire("a")).Outcome);
         CommandTicket waiting = Submit(new Command
         {
-            SessionId = AnswerOf(create)!.SessionId,
+            SessionId = ResponseOf(create)!.SessionId,
             AcquireLock = new AcquireLock { Name = "a", WaitUs = CommandRules.UnboundedWait },
         });
         Acknowledge();
@@ -73,13 +73,13 @@ public sealed class OverdueCommandTests
 
         // While the group commits nothing, the suspended replica cannot miss a grant, so the request keeps waiting.
         Wait(2 * Options.CommandTimeoutUs, applied);
-        Assert.Null(AnswerOf(waiting));
+        Assert.Null(ResponseOf(waiting));
         // Once the group commits without this replica, the request still waits for a while. Most database outages are
         // short, and the replica then catches up.
         Wait(Options.CommandTimeoutUs / 2, applied + 1);
-        Assert.Null(AnswerOf(waiting));
+        Assert.Null(ResponseOf(waiting));
         Wait(Options.CommandTimeoutUs, applied + 1);
-        Assert.Equal(ErrorCode.OutcomeUnknown, AnswerOf(waiting)!.Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, ResponseOf(waiting)!.Error);
     }
 
     [Fact]
@@ -97,26 +97,26 @@ public sealed class OverdueCommandTests
         var acquire = new CommandFuture(Acquire("a"));
         _peer.Turn(machine => machine.Submit(acquire));
         Wait(Options.CommandTimeoutUs);
-        Tell(acquire);
-        CommandAnswer told = await waiter.WaitAsync(acquire.Command, acquire, null, TimeProvider.System.GetTimestamp(), CancellationToken.None)
+        Report(acquire);
+        CommandAnswer reported = await waiter.WaitAsync(acquire.Command, acquire, null, TimeProvider.System.GetTimestamp(), CancellationToken.None)
             .WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal(ErrorCode.OutcomeUnknown, told.Result.Error);
+        Assert.Equal(ErrorCode.OutcomeUnknown, reported.Result.Error);
 
         Acknowledge();
-        Tell(acquire);
-        Assert.Equal(Outcome.Granted, (await acquire.Answer).Result.Outcome);
+        Report(acquire);
+        Assert.Equal(Outcome.Granted, (await acquire.Response).Result.Outcome);
         Command undoing = await undone.Task.WaitAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal((_session, (await acquire.Answer).Result.Token), (undoing.SessionId, undoing.CancelWait.EntryIndex));
+        Assert.Equal((_session, (await acquire.Response).Result.Token), (undoing.SessionId, undoing.CancelWait.EntryIndex));
         Assert.True(undoing.CancelWait.ReleaseIfGranted);
     }
 
     /// <summary>
     /// Completes the future if the replica has produced a response for it, as the production peer loop does.
     /// </summary>
-    private void Tell(CommandFuture future)
+    private void Report(CommandFuture future)
     {
-        if (_peer.Completed.SingleOrDefault(done => done.Ticket == future).Answer is { } answer)
-            future.SetAnswer(answer);
+        if (_peer.Completed.SingleOrDefault(done => done.Ticket == future).Response is { } response)
+            future.SetResponse(response);
     }
 
     private Command Acquire(string name) => new() { SessionId = _session, AcquireLock = new AcquireLock { Name = name } };
@@ -125,7 +125,7 @@ public sealed class OverdueCommandTests
     {
         CommandTicket ticket = Submit(command);
         Acknowledge();
-        return AnswerOf(ticket)!;
+        return ResponseOf(ticket)!;
     }
 
     private CommandTicket Submit(Command command)
@@ -135,8 +135,8 @@ public sealed class OverdueCommandTests
         return ticket;
     }
 
-    private CommandResult? AnswerOf(CommandTicket ticket) =>
-        _peer.Completed.SingleOrDefault(done => done.Ticket == ticket).Answer?.Result;
+    private CommandResult? ResponseOf(CommandTicket ticket) =>
+        _peer.Completed.SingleOrDefault(done => done.Ticket == ticket).Response?.Result;
 
     /// <summary>Advances the time while the follower responds to heartbeats but stores no new entries.</summary>
     /// <param name="committed">The commit index that the follower reports.</param>

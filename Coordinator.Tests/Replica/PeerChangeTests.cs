@@ -43,7 +43,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(true, ErrorCode.Ok)]
     [InlineData(false, ErrorCode.QuorumAtRisk)]
-    public void New_leader_delays_a_membership_change_until_a_voter_needed_for_the_new_quorum_responds(bool answers, ErrorCode outcome)
+    public void New_leader_delays_a_membership_change_until_a_voter_needed_for_the_new_quorum_responds(bool responses, ErrorCode outcome)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -53,27 +53,27 @@ public sealed class PeerChangeTests
         Assert.Null(Change(peer, new PeerChange { Remove = 2 }));
         Assert.Equal(last, peer.Machine.Raft.LastIndex);
 
-        if (answers)
+        if (responses)
             Acknowledge(peer, new PeerId(3));
         for (int half = 0; half < 2; half++)
         {
             Acknowledge(peer, Two);
             peer.Turn(afterUs: new ReplicaOptions().ElectionTimeoutUs / 2);
         }
-        Assert.Equal(outcome, Assert.Single(peer.Completed).Answer.Result.Error);
+        Assert.Equal(outcome, Assert.Single(peer.Completed).Response.Result.Error);
     }
 
     [Theory]
     [InlineData(false, null)]
     [InlineData(true, ErrorCode.QuorumAtRisk)]
-    public void Leader_without_recent_responses_from_its_followers_can_add_a_learner_but_not_a_voter(bool voter, ErrorCode? refusal)
+    public void Leader_without_recent_responses_from_its_followers_can_add_a_learner_but_not_a_voter(bool voter, ErrorCode? rejection)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
         Acknowledge(peer, Two);
         peer.Turn(afterUs: new ReplicaOptions().ElectionTimeoutUs / 2);
 
-        Assert.Equal(refusal, Change(peer, Added(voter), afterUs: new ReplicaOptions().ElectionTimeoutUs));
+        Assert.Equal(rejection, Change(peer, Added(voter), afterUs: new ReplicaOptions().ElectionTimeoutUs));
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class PeerChangeTests
 
         Assert.Equal(
             [ErrorCode.Ok, ErrorCode.PeerChangeInProgress],
-            peer.Completed.Select(done => done.Answer.Result.Error));
+            peer.Completed.Select(done => done.Response.Result.Error));
     }
 
     [Fact]
@@ -158,19 +158,25 @@ public sealed class PeerChangeTests
         peer.WriteAll();
         for (int i = 0; i < 30 && !peer.Machine.Raft.Leader.IsNone; i++)
             peer.Turn(afterUs: new ReplicaOptions().TickUs);
-        Envelope answer = peer.From(new Message { Type = MessageType.PreVoteResp, From = Two, Term = term, Reject = true });
+        Envelope response = peer.From(new Message { Type = MessageType.PreVoteResp, From = Two, Term = term, Reject = true });
 
-        peer.Turn(machine => machine.Receive(answer with { CommitIndex = last, CommitTerm = term.Next }));
+        peer.Turn(machine => machine.Receive(response with { CommitIndex = last, CommitTerm = term.Next }));
         Assert.Equal(last - 1, peer.Machine.Raft.CommitIndex);
 
-        peer.Turn(machine => machine.Receive(answer with { CommitIndex = last, CommitTerm = term }));
+        peer.Turn(machine => machine.Receive(response with { CommitIndex = last, CommitTerm = term }));
         Assert.Equal(last, peer.Machine.Raft.CommitIndex);
         Assert.Equal(last, peer.Machine.State.AppliedIndex);
     }
 
     private static PeerChange Added(bool voter) => new()
     {
-        Add = new AddPeer { PeerId = Stranger.Value, StorageId = ByteString.CopyFrom(MachineUnderTest.StorageIdOf(Stranger).ToByteArray(bigEndian: true)), Silo = "silo", Voter = voter },
+        Add = new AddPeer
+        {
+            PeerId = Stranger.Value,
+            StorageId = ByteString.CopyFrom(MachineUnderTest.StorageIdOf(Stranger).ToByteArray(bigEndian: true)),
+            Silo = "silo",
+            Voter = voter,
+        },
     };
 
     /// <summary>Submits a membership change.</summary>

@@ -96,17 +96,18 @@ public sealed class QuietGroupTests
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters, Options, FeatureLevels.GrantsHeldBack);
         peer.Elect(voter: 2);
-        CommandAnswer refused = Execute(peer, new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = "s", Limit = 2 } });
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
+        CommandAnswer rejected = Execute(peer, new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = "s", Limit = 2 } });
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Result.Error);
         Assert.Equal(
-            "SetSemaphoreLimit requires feature level 4, but the group is at level 3. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level 4).", refused.Message);
-        refused = Execute(peer, new Command
+            "SetSemaphoreLimit requires feature level 4, but the group is at level 3. "
+            + "Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level 4).", rejected.Message);
+        rejected = Execute(peer, new Command
         {
             SessionId = 1,
             AcquireLock = new AcquireLock { Name = "x", Shared = true, Upgrade = true, Upgradeable = true },
         });
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
-        Assert.StartsWith("An upgradeable lock requires feature level 6, but the group is at level 3.", refused.Message, StringComparison.Ordinal);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Result.Error);
+        Assert.StartsWith("An upgradeable lock requires feature level 6, but the group is at level 3.", rejected.Message, StringComparison.Ordinal);
     }
 
     private static CommandAnswer Execute(MachineUnderTest peer, Command command)
@@ -114,7 +115,7 @@ public sealed class QuietGroupTests
         CommandTicket ticket = MachineUnderTest.Ticket(command);
         peer.Turn(machine => machine.Submit(ticket));
         Pass(peer, 3 * Options.TickUs);
-        return peer.Completed.Single(done => done.Ticket == ticket).Answer;
+        return peer.Completed.Single(done => done.Ticket == ticket).Response;
     }
 
     /// <summary>Advances time while peer 2 acknowledges everything that the leader sends.</summary>

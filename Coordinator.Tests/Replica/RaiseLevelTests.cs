@@ -44,15 +44,15 @@ public sealed class RaiseLevelTests
     {
         MachineUnderTest peer = Leader(WithLearner);
         Hear(peer, New);
-        long patienceUs = new ReplicaOptions().ElectionTimeoutUs + 1;
+        long timeoutUs = new ReplicaOptions().ElectionTimeoutUs + 1;
         CommandTicket raise = Raise();
-        peer.Turn(machine => machine.Submit(raise), afterUs: patienceUs);
+        peer.Turn(machine => machine.Submit(raise), afterUs: timeoutUs);
         // A newly elected leader waits, because the member may still respond.
         Assert.Empty(peer.Completed);
-        peer.Turn(afterUs: patienceUs);
-        CommandAnswer refused = Assert.Single(peer.Completed).Answer;
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
-        Assert.Contains("Peer 2 (silo) is not responding", refused.Message, StringComparison.Ordinal);
+        peer.Turn(afterUs: timeoutUs);
+        CommandAnswer rejected = Assert.Single(peer.Completed).Response;
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Result.Error);
+        Assert.Contains("Peer 2 (silo) is not responding", rejected.Message, StringComparison.Ordinal);
         Assert.Equal(0, RaisesIn(peer));
     }
 
@@ -75,7 +75,7 @@ public sealed class RaiseLevelTests
         long last = peer.Machine.Raft.LastIndex;
         CommandTicket check = MachineUnderTest.Ticket(new Command { CheckState = new CheckState() });
         peer.Turn(machine => machine.Submit(check));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.Single(peer.Completed).Answer.Result.Error);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.Single(peer.Completed).Response.Result.Error);
         Assert.Equal(last, peer.Machine.Raft.LastIndex);
     }
 
@@ -103,8 +103,8 @@ public sealed class RaiseLevelTests
         });
         IsStopped(peer.Machine);
         Assert.Equal(applied, peer.Machine.State.AppliedIndex);
-        (CommandTicket ticket, CommandAnswer answer) = Assert.Single(peer.Completed);
-        Assert.Equal((after, ErrorCode.OutcomeUnknown), (ticket, answer.Result.Error));
+        (CommandTicket ticket, CommandAnswer response) = Assert.Single(peer.Completed);
+        Assert.Equal((after, ErrorCode.OutcomeUnknown), (ticket, response.Result.Error));
     }
 
     [Fact]
@@ -153,7 +153,7 @@ public sealed class RaiseLevelTests
         CommandTicket raise = Raise();
         peer.Turn(machine => machine.Submit(raise));
         peer.WriteAll();
-        return peer.Completed.Single(done => done.Ticket == raise).Answer;
+        return peer.Completed.Single(done => done.Ticket == raise).Response;
     }
 
     private static MachineUnderTest OldFollower() =>

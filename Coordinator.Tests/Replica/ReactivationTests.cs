@@ -26,8 +26,8 @@ public sealed class ReactivationTests
         peer.LoseWrite(peer.Loaded(2, voted, new Entry(term, MachineUnderTest.FirstIndex, EntryType.Normal, default)));
         peer.Elect(voter: 3);
 
-        (CommandTicket _, CommandAnswer answer) = Assert.Single(peer.Completed, completed => completed.Ticket == ticket);
-        Assert.Equal(ErrorCode.OutcomeUnknown, answer.Result.Error);
+        (CommandTicket _, CommandAnswer response) = Assert.Single(peer.Completed, completed => completed.Ticket == ticket);
+        Assert.Equal(ErrorCode.OutcomeUnknown, response.Result.Error);
     }
 
     [Fact]

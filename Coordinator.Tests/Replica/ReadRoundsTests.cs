@@ -63,7 +63,7 @@ public sealed class ReadRoundsTests
         QueryTicket ticket = Add();
         ReadRound asFollower = _rounds.TryBegin(0)!;
         _rounds.EpochConfirmed(asFollower);
-        _rounds.BeginAnew();
+        _rounds.Restart();
         ReadRound asLeader = _rounds.TryBegin(1)!;
         _rounds.QuorumConfirmed(asFollower.Id, readIndex: 1);
         _rounds.QuorumConfirmed(asLeader.Id, readIndex: 1);

@@ -21,12 +21,12 @@ public sealed class RestTests
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
-        scene.Answer(Two, rests: true);
+        scene.Response(Two, rests: true);
         Assert.False(scene.Machine.IsQuiesced);
-        scene.Answer(Three, rests: false);
+        scene.Response(Three, rests: false);
         Assert.False(scene.Machine.IsQuiesced);
 
-        scene.Answer(Three, rests: true);
+        scene.Response(Three, rests: true);
         Assert.True(scene.Machine.IsQuiesced);
         Assert.True(scene.Machine.GetStatus() is { IsQuiesced: true, IsReady: true });
         scene.Peer.Turn(afterUs: AsleepUs);
@@ -110,7 +110,7 @@ public sealed class RestTests
         Scene scene = Scene.OfLeader();
         scene.Execute(new Command { PutConfig = new PutConfig { Key = "k" } });
         long before = scene.Machine.State.LogTimeUs;
-        scene.FallAsleep();
+        scene.WaitForQuiescence();
         scene.Peer.Turn(machine => machine.Submit(MachineUnderTest.Put("l")), afterUs: AsleepUs);
         scene.Tick(ticks: 3);
 
@@ -142,8 +142,8 @@ public sealed class RestTests
     public void Follower_agrees_to_quiesce_and_then_neither_campaigns_nor_queries_its_storage()
     {
         MachineUnderTest peer = SleepingFollower();
-        Envelope answer = peer.Sent.Last();
-        Assert.Equal((true, MessageType.HeartbeatResp, Three), (answer.AtRest, answer.Message.Type, answer.To));
+        Envelope response = peer.Sent.Last();
+        Assert.Equal((true, MessageType.HeartbeatResp, Three), (response.AtRest, response.Message.Type, response.To));
         peer.Sent.Clear();
 
         peer.Turn(afterUs: AsleepUs);
@@ -179,7 +179,14 @@ public sealed class RestTests
                 peer.Receive(Heartbeat(peer, peer.Machine.Raft.CommitIndex));
                 break;
             case "vote request":
-                peer.Receive(new Message { Type = MessageType.PreVote, From = Two, Term = peer.Machine.Raft.Term.Next, Index = 99, LogTerm = peer.Machine.Raft.Term });
+                peer.Receive(new Message
+                {
+                    Type = MessageType.PreVote,
+                    From = Two,
+                    Term = peer.Machine.Raft.Term.Next,
+                    Index = 99,
+                    LogTerm = peer.Machine.Raft.Term,
+                });
                 break;
             case "request":
                 peer.Turn(machine => machine.Submit(MachineUnderTest.Put("k")), afterUs: AsleepUs);
@@ -305,15 +312,15 @@ public sealed class RestTests
         public static Scene OfSleepingLeader()
         {
             Scene scene = OfLeader();
-            scene.FallAsleep();
+            scene.WaitForQuiescence();
             return scene;
         }
 
-        public void FallAsleep()
+        public void WaitForQuiescence()
         {
             Tick(until: () => Asks);
-            Answer(Two, rests: true);
-            Answer(Three, rests: true);
+            Response(Two, rests: true);
+            Response(Three, rests: true);
             Assert.True(Machine.IsQuiesced);
             Peer.Sent.Clear();
         }
@@ -331,7 +338,7 @@ public sealed class RestTests
             Tick(ticks: 3);
         }
 
-        public void Answer(PeerId from, bool rests) => Peer.Receive(
+        public void Response(PeerId from, bool rests) => Peer.Receive(
             new Message { Type = MessageType.HeartbeatResp, From = from, Term = Machine.Raft.Term }, atRest: rests);
 
         public void Tick(Func<bool> until)
@@ -362,7 +369,7 @@ public sealed class RestTests
         {
             if (Machine.Raft.GetStatus().Progress.FirstOrDefault(progress => progress.Peer == from).Match < Machine.Raft.LastIndex && from != Lagging)
                 Peer.Receive(new Message { Type = MessageType.AppResp, From = from, Term = Machine.Raft.Term, Index = Machine.Raft.LastIndex });
-            Answer(from, rests: false);
+            Response(from, rests: false);
             Peer.WriteAll();
         }
     }

@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Verifies that no replica returns state older than what the caller has already seen (safety rule 23).</summary>
+/// <summary>
+/// Verifies that no replica returns state older than what the caller has already seen (safety rule 23).
+/// </summary>
 public sealed class SeenIndexTests
 {
     private const long Applied = MachineUnderTest.FirstIndex - 1;
@@ -39,9 +41,9 @@ public sealed class SeenIndexTests
             Commit = Applied + 1,
         });
 
-        (QueryTicket ticket, QueryAnswer answer) = Assert.Single(_peer.Effects.Answered);
+        (QueryTicket ticket, QueryAnswer response) = Assert.Single(_peer.Effects.Answered);
         Assert.Same(read, ticket);
-        Assert.Equal((ErrorCode.KeyNotFound, Applied + 1), (answer.Error, answer.Position.Index));
+        Assert.Equal((ErrorCode.KeyNotFound, Applied + 1), (response.Error, response.Position.Index));
     }
 
     [Fact]
@@ -100,10 +102,10 @@ public sealed class SeenIndexTests
             Commit = Applied + 1,
         });
 
-        (QueryTicket ticket, QueryAnswer answer) = Assert.Single(_peer.Effects.Answered);
+        (QueryTicket ticket, QueryAnswer response) = Assert.Single(_peer.Effects.Answered);
         Assert.Same(read, ticket);
-        Assert.Equal(ErrorCode.Ok, answer.Error);
-        Assert.Equal("k", Assert.Single(answer.Entries).Key);
+        Assert.Equal(ErrorCode.Ok, response.Error);
+        Assert.Equal("k", Assert.Single(response.Entries).Key);
     }
 
     [Fact]

@@ -131,7 +131,11 @@ public sealed class SharedRenewalTests
         _peer.Elect(voter: 0);
         _peer.WriteAll();
         CommandTicket[] acquires = Submit(
-            [.. Enumerable.Range(0, Leases).Select(lease => new Command { Identity = Owner, AcquireLease = new AcquireLease { Name = $"{lease}", TtlUs = TtlUs } })]);
+            [.. Enumerable.Range(0, Leases).Select(lease => new Command
+            {
+                Identity = Owner,
+                AcquireLease = new AcquireLease { Name = $"{lease}", TtlUs = TtlUs },
+            })]);
         _peer.WriteAll();
         _ids = [.. acquires.Select(acquire => ResultOf(acquire).Token)];
     }
@@ -149,7 +153,7 @@ public sealed class SharedRenewalTests
         return tickets;
     }
 
-    private CommandResult ResultOf(CommandTicket ticket) => _peer.Completed.Single(done => done.Ticket == ticket).Answer.Result;
+    private CommandResult ResultOf(CommandTicket ticket) => _peer.Completed.Single(done => done.Ticket == ticket).Response.Result;
 
     private long HoldingsAfter(long us)
     {

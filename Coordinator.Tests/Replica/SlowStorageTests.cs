@@ -23,11 +23,11 @@ public sealed class SlowStorageTests
         });
         peer.Sent.Clear();
 
-        CommandTicket refused = MachineUnderTest.Put("one more");
-        peer.Turn(machine => machine.Submit(refused));
+        CommandTicket rejected = MachineUnderTest.Put("one more");
+        peer.Turn(machine => machine.Submit(rejected));
 
         Assert.Contains(peer.Completed, done =>
-            done.Ticket == refused && done.Answer.Result.Error == ErrorCode.Overloaded);
+            done.Ticket == rejected && done.Response.Result.Error == ErrorCode.Overloaded);
         Assert.Contains(peer.Sent, sent => sent.To == new PeerId(2) && sent.Message.Type == MessageType.TimeoutNow);
     }
 
@@ -44,7 +44,7 @@ public sealed class SlowStorageTests
         long budgetUs = options.StorageBudgetElections * options.ElectionTimeoutUs;
         // Simulate one of two failures. If isWriting is true, the database serves reads but never completes a write.
         // Otherwise, the database does not respond at all.
-        List<(long AtUs, MessageType Type)> sent = Run(peer, options, 4 * budgetUs, answersReads: isWriting);
+        List<(long AtUs, MessageType Type)> sent = Run(peer, options, 4 * budgetUs, servesReads: isWriting);
 
         (long firstUs, _) = sent.First(one => one.Type == MessageType.TimeoutNow);
         Assert.InRange(firstUs, budgetUs - options.TickUs, budgetUs + options.ElectionTimeoutUs);
@@ -62,13 +62,13 @@ public sealed class SlowStorageTests
         for (int i = 0; i < 5; i++)
         {
             slow.Turn(machine => machine.Submit(MachineUnderTest.Put($"slow {i}")));
-            Assert.DoesNotContain(Run(slow, options, slowUs, answersReads: true), one => one.Type == MessageType.TimeoutNow);
+            Assert.DoesNotContain(Run(slow, options, slowUs, servesReads: true), one => one.Type == MessageType.TimeoutNow);
             slow.WriteAll();
         }
 
         MachineUnderTest shared = LeaderOf(options with { StorageBudgetElections = 0 });
         Assert.DoesNotContain(
-            Run(shared, options, 10 * options.ElectionTimeoutUs, answersReads: false), one => one.Type == MessageType.TimeoutNow);
+            Run(shared, options, 10 * options.ElectionTimeoutUs, servesReads: false), one => one.Type == MessageType.TimeoutNow);
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class SlowStorageTests
     /// <summary>
     /// Runs the leader tick by tick with a follower that acknowledges every entry and stays up to date.
     /// </summary>
-    private static List<(long AtUs, MessageType Type)> Run(MachineUnderTest peer, ReplicaOptions options, long durationUs, bool answersReads)
+    private static List<(long AtUs, MessageType Type)> Run(MachineUnderTest peer, ReplicaOptions options, long durationUs, bool servesReads)
     {
         var sent = new List<(long AtUs, MessageType Type)>();
         for (long atUs = 0; atUs < durationUs; atUs += options.TickUs)
@@ -109,7 +109,7 @@ public sealed class SlowStorageTests
             long? read = peer.Effects.ReadEpoch;
             sent.AddRange(peer.Sent.Select(envelope => (atUs, envelope.Message.Type)));
             peer.Sent.Clear();
-            if (answersReads && read is { } epoch)
+            if (servesReads && read is { } epoch)
                 peer.Turn(machine => machine.EpochRead(epoch, epoch));
             peer.Receive(new Message
             {

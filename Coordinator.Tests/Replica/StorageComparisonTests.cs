@@ -27,9 +27,9 @@ public sealed class StorageComparisonTests
         peer.Turn();
         Assert.Equal([(2L, MessageType.StorageQuestion), (3L, MessageType.StorageQuestion)], Sent(peer));
         Ask(peer, 2, MessageType.PreVote);
-        Answer(peer, 2, StoredEpoch - 1, StoredWrite);
+        Response(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
         StorageWitness record = Assert.IsType<StorageWitness>(peer.Effects.RecordWitness);
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
@@ -51,9 +51,9 @@ public sealed class StorageComparisonTests
             Sightings = [new PeerSighting(new PeerId(2), new StorageMark(MachineUnderTest.StorageIdOf(new PeerId(2)), 8, 77))],
         });
         Ask(peer, 2, MessageType.StorageQuestion, epoch: 9);
-        Envelope answer = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer);
-        Assert.Equal((9, 77L), (answer.ReceiverEpoch, answer.StorageAnswer!.WriteSeq));
-        Assert.Equal([1, 2, 3], answer.StorageAnswer.Voters.Select(voter => voter.Value));
+        Envelope response = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer);
+        Assert.Equal((9, 77L), (response.ReceiverEpoch, response.StorageAnswer!.WriteSeq));
+        Assert.Equal([1, 2, 3], response.StorageAnswer.Voters.Select(voter => voter.Value));
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
     }
 
@@ -64,8 +64,8 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.Receive(
             peer.From(new Message { Type = MessageType.HeartbeatResp, From = new PeerId(2) }) with { Epoch = 9, PromisedWriteSeq = 50 }));
         Ask(peer, 2, MessageType.StorageQuestion, epoch: 4);
-        StorageAnswer answer = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer).StorageAnswer!;
-        Assert.Equal((9, 50), (answer.Epoch, answer.WriteSeq));
+        StorageAnswer response = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer).StorageAnswer!;
+        Assert.Equal((9, 50), (response.Epoch, response.WriteSeq));
     }
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 2, StoredEpoch, StoredWrite + 1);
+        Response(peer, 2, StoredEpoch, StoredWrite + 1);
         AssertWentBack(peer, "peer 2 has seen write 101");
         Assert.NotNull(peer.Effects.RecordWitness?.Verdict);
 
@@ -98,7 +98,7 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
         Assert.Null(peer.Effects.RecordWitness);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
@@ -120,12 +120,12 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         for (int i = 0; i < 20; i++)
             peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Null(peer.Effects.RecordWitness);
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 2.", peer.Machine.Detail);
-        Answer(peer, 2, StoredEpoch - 1, StoredWrite);
+        Response(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -135,7 +135,7 @@ public sealed class StorageComparisonTests
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
         // Peer 3 left and peer 4 joined after the state that is stored here.
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 4.", peer.Machine.Detail);
@@ -148,8 +148,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 2, StoredEpoch + 4, StoredWrite);
-        Answer(peer, 3, 0, 0);
+        Response(peer, 2, StoredEpoch + 4, StoredWrite);
+        Response(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
         // The database may be temporarily unavailable.
         peer.Turn(machine => machine.EpochUnavailable(StoredEpoch));
@@ -163,14 +163,14 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         peer.Turn(machine => machine.WitnessRecorded(Mark(StoredEpoch, StoredWrite)));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.Sent.Clear();
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((2L, MessageType.StorageQuestion), Sent(peer));
-        Answer(peer, 2, StoredEpoch, StoredWrite + 40);
+        Response(peer, 2, StoredEpoch, StoredWrite + 40);
         AssertWentBack(peer, "peer 2 has seen write 140");
     }
 
@@ -184,10 +184,10 @@ public sealed class StorageComparisonTests
 
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Equal([(2L, MessageType.StorageQuestion)], Sent(peer));
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.Equal((3L, MessageType.StorageQuestion), Sent(peer)[^1]);
         Assert.Null(peer.Effects.RecordWitness);
-        Answer(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -196,8 +196,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Blank();
         Ask(peer, 2, MessageType.Heartbeat);
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
-        Answer(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
         AssertWentBack(peer, "peer 3 has seen write 101");
     }
 
@@ -206,8 +206,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        peer.Turn(machine => machine.Receive(AnswerFrom(peer, 2, 0, 0) with { ReceiverEpoch = StoredEpoch - 1 }));
-        Answer(peer, 3, 0, 0);
+        peer.Turn(machine => machine.Receive(RespondFrom(peer, 2, 0, 0) with { ReceiverEpoch = StoredEpoch - 1 }));
+        Response(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
     }
 
@@ -289,11 +289,11 @@ public sealed class StorageComparisonTests
             { Epoch = epoch, PromisedWriteSeq = promised }),
             afterUs);
 
-    private static void Answer(
+    private static void Response(
         MachineUnderTest peer, long from, long epoch, long writeSeq, long appliedIndex = MachineUnderTest.FirstIndex - 1, params long[] voters) =>
-        peer.Turn(machine => machine.Receive(AnswerFrom(peer, from, epoch, writeSeq, appliedIndex, voters)));
+        peer.Turn(machine => machine.Receive(RespondFrom(peer, from, epoch, writeSeq, appliedIndex, voters)));
 
-    private static Envelope AnswerFrom(
+    private static Envelope RespondFrom(
         MachineUnderTest peer, long from, long epoch, long writeSeq, long appliedIndex = MachineUnderTest.FirstIndex - 1, params long[] voters) =>
         peer.From(new Message { Type = MessageType.StorageAnswer, From = new PeerId(from) }) with
         {

@@ -46,8 +46,8 @@ public sealed class WarningTests
 
     private void Tick(long afterUs, long heard)
     {
-        var answer = new Message { Type = MessageType.HeartbeatResp, From = new PeerId(heard), Term = _test.Machine.Raft.Term };
-        _test.Turn(machine => machine.Receive(_test.From(answer)), afterUs);
+        var response = new Message { Type = MessageType.HeartbeatResp, From = new PeerId(heard), Term = _test.Machine.Raft.Term };
+        _test.Turn(machine => machine.Receive(_test.From(response)), afterUs);
         _warnings.AddRange(_test.Effects.Warnings);
     }
 }

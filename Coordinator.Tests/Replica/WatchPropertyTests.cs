@@ -16,19 +16,20 @@ public sealed class WatchPropertyTests
     [Fact]
     public void Every_watcher_sees_each_revision_once_and_in_order_or_receives_Compacted()
     {
-        int told = 0, compacted = 0, marks = 0;
+        int reported = 0, compacted = 0, marks = 0;
         TestSeeds.Run(1, 60, seed =>
         {
             var run = new Run(seed);
             for (int step = 0; step < Steps; step++)
                 run.Step();
             run.End();
-            told += run.Told;
+            reported += run.Reported;
             compacted += run.Compacted;
             marks += run.Marks;
         });
         // The runs prove nothing unless they exercise each case often enough.
-        Assert.True((told > 5_000 && compacted > 50 && marks > 500) || !TestSeeds.AreAll, $"{told} events delivered, {compacted} compactions, {marks} progress notifications");
+        Assert.True((reported > 5_000 && compacted > 50 && marks > 500)
+            || !TestSeeds.AreAll, $"{reported} events delivered, {compacted} compactions, {marks} progress notifications");
     }
 
     private sealed record Change(string Key, string? Before, string? After);
@@ -69,7 +70,7 @@ public sealed class WatchPropertyTests
             _peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = _random.Next(1, 600) });
         }
 
-        public int Told { get; private set; }
+        public int Reported { get; private set; }
 
         public int Compacted { get; private set; }
 
@@ -220,7 +221,7 @@ public sealed class WatchPropertyTests
                 Assert.Equal(
                     watcher.Position == 0 ? [] : Expected(watcher, watcher.Position, page.NextRevision),
                     page.Events.Select(Plain));
-                Told += page.Events.Count;
+                Reported += page.Events.Count;
                 Marks += page.Events.Count == 0 ? 1 : 0;
                 watcher.Position = page.NextRevision;
             }

@@ -39,9 +39,9 @@ public sealed class WatchTests
         _peer.Put("a", "4");
         _peer.CatchUp();
 
-        WatchPage told = _peer.PageOf(next);
-        Assert.Equal(("4", 5L), (Assert.Single(told.Events).Entry.Value.ToStringUtf8(), told.NextRevision));
-        Assert.Equal((_peer.Group.AppliedIndex, 4L), (told.Position.Index, told.Position.Revision));
+        WatchPage reported = _peer.PageOf(next);
+        Assert.Equal(("4", 5L), (Assert.Single(reported.Events).Entry.Value.ToStringUtf8(), reported.NextRevision));
+        Assert.Equal((_peer.Group.AppliedIndex, 4L), (reported.Position.Index, reported.Position.Revision));
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class WatchTests
         Watch watch = WatchedPeer.Key("a", from: 2);
         watch.Config.WithPrevious = true;
 
-        ConfigEvent told = Assert.Single(_peer.PageOf(_peer.Submit(watch)).Events);
+        ConfigEvent reported = Assert.Single(_peer.PageOf(_peer.Submit(watch)).Events);
 
-        Assert.Equal(("a", 0L, 2L), (told.Entry.Key, told.Entry.Version, told.Entry.ModifyRevision));
-        Assert.Equal(("1", 1L), (told.Previous.Value.ToStringUtf8(), told.Previous.ModifyRevision));
+        Assert.Equal(("a", 0L, 2L), (reported.Entry.Key, reported.Entry.Version, reported.Entry.ModifyRevision));
+        Assert.Equal(("1", 1L), (reported.Previous.Value.ToStringUtf8(), reported.Previous.ModifyRevision));
     }
 
     [Theory]
@@ -66,7 +66,7 @@ public sealed class WatchTests
     [InlineData("a/b", true)]
     [InlineData("a/b/c", false)]
     [InlineData("b", false)]
-    public void Prefix_watch_receives_events_for_all_keys_with_that_prefix(string prefix, bool isTold)
+    public void Prefix_watch_receives_events_for_all_keys_with_that_prefix(string prefix, bool isReported)
     {
         WatchTicket other = _peer.Submit(WatchedPeer.Prefix("a/b", from: 1));
         WatchTicket ticket = _peer.Submit(WatchedPeer.Prefix(prefix, from: 1));
@@ -75,7 +75,7 @@ public sealed class WatchTests
         _peer.Put("a/b");
         _peer.CatchUp();
 
-        Assert.Equal(isTold, !_peer.Waits(ticket));
+        Assert.Equal(isReported, !_peer.Waits(ticket));
         Assert.True(_peer.Waits(key));
         Assert.False(_peer.Waits(other));
     }
@@ -194,7 +194,7 @@ public sealed class WatchTests
         _peer.Put("a", "2");
         _peer.Install();
 
-        Assert.Equal(["1", "2"], _peer.PageOf(touched).Events.Select(told => told.Entry.Value.ToStringUtf8()));
+        Assert.Equal(["1", "2"], _peer.PageOf(touched).Events.Select(reported => reported.Entry.Value.ToStringUtf8()));
         Assert.True(_peer.Waits(untouched));
         _peer.Put("b");
         _peer.CatchUp();

@@ -113,9 +113,9 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
             return Querying(query).WaitAsync(abandoned);
         lock (_lock)
         {
-            QueryAnswer answer = new() { Position = Here() };
-            Ask(query, answer);
-            return Task.FromResult(answer);
+            QueryAnswer response = new() { Position = Here() };
+            Ask(query, response);
+            return Task.FromResult(response);
         }
     }
 
@@ -252,43 +252,43 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
         return new CommandResult { Outcome = Outcome.Done, Revision = _revision, Version = entry.Version };
     }
 
-    private void Ask(Query query, QueryAnswer answer)
+    private void Ask(Query query, QueryAnswer response)
     {
         switch (query.QueryCase)
         {
             case Query.QueryOneofCase.GetConfig when _config.TryGetValue(query.GetConfig.Key, out ConfigEntry? entry):
-                answer.Entries.Add(entry);
+                response.Entries.Add(entry);
                 break;
             case Query.QueryOneofCase.GetConfig:
-                answer.Error = ErrorCode.KeyNotFound;
+                response.Error = ErrorCode.KeyNotFound;
                 break;
             case Query.QueryOneofCase.ListConfig:
-                answer.Entries.AddRange(_config.Values
+                response.Entries.AddRange(_config.Values
                     .Where(e => e.Key.StartsWith(query.ListConfig.Prefix, StringComparison.Ordinal)
                         && string.CompareOrdinal(e.Key, query.ListConfig.AfterKey) > 0)
                     .Take(query.ListConfig.Limit == 0 ? 1000 : query.ListConfig.Limit));
-                answer.More = answer.Entries.Count == query.ListConfig.Limit;
+                response.More = response.Entries.Count == query.ListConfig.Limit;
                 break;
             case Query.QueryOneofCase.GetLock when _locks.TryGetValue(query.GetLock.Name, out LockInfo? info):
-                answer.Locks.Add(info);
+                response.Locks.Add(info);
                 break;
             case Query.QueryOneofCase.GetLock:
-                answer.Error = ErrorCode.LockNotFound;
+                response.Error = ErrorCode.LockNotFound;
                 break;
             case Query.QueryOneofCase.ListLocks:
-                answer.Locks.AddRange(_locks.Values);
+                response.Locks.AddRange(_locks.Values);
                 break;
             case Query.QueryOneofCase.GetSession when _sessions.TryGetValue(query.GetSession.SessionId, out SessionInfo? one):
-                answer.Sessions.Add(one);
+                response.Sessions.Add(one);
                 break;
             case Query.QueryOneofCase.GetSession:
-                answer.Error = ErrorCode.SessionNotFound;
+                response.Error = ErrorCode.SessionNotFound;
                 break;
             case Query.QueryOneofCase.GetAccessPolicy:
-                answer.AccessPolicy = new AccessPolicy();
+                response.AccessPolicy = new AccessPolicy();
                 break;
             default:
-                answer.Sessions.AddRange(_sessions.Values);
+                response.Sessions.AddRange(_sessions.Values);
                 break;
         }
     }

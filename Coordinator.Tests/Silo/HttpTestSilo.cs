@@ -22,7 +22,7 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 internal sealed class HttpTestSilo : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly WebApplication _app;
     private readonly IReadOnlyList<GroupGateway> _gateways;
@@ -37,7 +37,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         Client = new HttpClient(new SocketsHttpHandler { ResponseDrainTimeout = TimeSpan.Zero })
         {
             BaseAddress = Address,
-            Timeout = Patience,
+            Timeout = WaitTimeout,
         };
     }
 
@@ -81,7 +81,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         HttpInterfaceOptions options = new();
         return new HttpRouter(gateway, options,
             new EventStreams(gateway, options, TimeProvider.System, NullLogger.Instance, CancellationToken.None),
-            new SnapshotSender(options, TimeProvider.System, NullLogger.Instance), new AccessRefusals());
+            new SnapshotSender(options, TimeProvider.System, NullLogger.Instance), new AccessRejections());
     }
 
     public Task StopAsync() => _app.StopAsync();
@@ -93,7 +93,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
     }
 
     /// <summary>Sends a request through <c>HttpClient</c>, which can normalize the request.</summary>
-    public async Task<HttpAnswer> SendAsync(
+    public async Task<HttpReply> SendAsync(
         string method, string path, string? json = null, Action<HttpRequestMessage>? change = null)
     {
         using HttpRequestMessage request = new(new HttpMethod(method), path);
@@ -104,31 +104,31 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         byte[] body = await response.Content.ReadAsByteArrayAsync();
         Dictionary<string, string> headers = response.Headers.Concat(response.Content.Headers)
             .ToDictionary(h => h.Key, h => string.Join(", ", h.Value), StringComparer.OrdinalIgnoreCase);
-        return new HttpAnswer(response.StatusCode, headers, body);
+        return new HttpReply(response.StatusCode, headers, body);
     }
 
     /// <summary>Sends a raw request and reads the entire response.</summary>
-    public async Task<HttpAnswer> SendRawAsync(string request)
+    public async Task<HttpReply> SendRawAsync(string request)
     {
         using TcpClient tcp = new();
         await tcp.ConnectAsync(IPAddress.Loopback, Address.Port);
         NetworkStream stream = tcp.GetStream();
         await stream.WriteAsync(Encoding.Latin1.GetBytes(request));
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         using StreamReader reader = new(stream, Encoding.Latin1);
-        return HttpAnswer.Parse(await reader.ReadToEndAsync(patience.Token));
+        return HttpReply.Parse(await reader.ReadToEndAsync(timeout.Token));
     }
 
     /// <summary>Sends a request with exactly the given target, without normalization.</summary>
-    public Task<HttpAnswer> SendTargetAsync(string target, string method = "GET") => SendRawAsync(
+    public Task<HttpReply> SendTargetAsync(string target, string method = "GET") => SendRawAsync(
         $"{method} {target} HTTP/1.1\r\nHost: 127.0.0.1:{Address.Port}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
     public async Task<ClientWebSocket> OpenSocketAsync(Action<ClientWebSocketOptions>? configure = null)
     {
         ClientWebSocket socket = new();
         configure?.Invoke(socket.Options);
-        using CancellationTokenSource patience = new(Patience);
-        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{Address.Port}/v1/connect"), patience.Token);
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{Address.Port}/v1/connect"), timeout.Token);
         return socket;
     }
 
@@ -143,7 +143,7 @@ internal sealed class HttpTestSilo : IAsyncDisposable
         (await SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""")).Json.GetProperty("sessionId").GetString()!;
 }
 
-internal sealed record HttpAnswer(HttpStatusCode Status, IReadOnlyDictionary<string, string> Headers, byte[] Body)
+internal sealed record HttpReply(HttpStatusCode Status, IReadOnlyDictionary<string, string> Headers, byte[] Body)
 {
     public string Text => Encoding.UTF8.GetString(Body);
 
@@ -156,13 +156,13 @@ internal sealed record HttpAnswer(HttpStatusCode Status, IReadOnlyDictionary<str
         ? Json.GetProperty("code").GetString()
         : null;
 
-    public static HttpAnswer Parse(string text)
+    public static HttpReply Parse(string text)
     {
         int end = text.IndexOf("\r\n\r\n", StringComparison.Ordinal);
         string[] lines = text[..end].Split("\r\n");
         Dictionary<string, string> headers = lines.Skip(1).Select(line => line.Split(": ", 2))
             .ToDictionary(pair => pair[0], pair => pair[1], StringComparer.OrdinalIgnoreCase);
-        return new HttpAnswer((HttpStatusCode)int.Parse(lines[0].Split(' ')[1], System.Globalization.CultureInfo.InvariantCulture),
+        return new HttpReply((HttpStatusCode)int.Parse(lines[0].Split(' ')[1], System.Globalization.CultureInfo.InvariantCulture),
             headers, Encoding.Latin1.GetBytes(text[(end + 4)..]));
     }
 
@@ -180,6 +180,6 @@ internal sealed record HttpAnswer(HttpStatusCode Status, IReadOnlyDictionary<str
     /// Asserts that the error detail uses the camelCase field names of the HTTP API and not the snake_case names of the
     /// wire protocol.
     /// </summary>
-    public static void AssertOwnNames(HttpAnswer refusal) =>
-        Assert.DoesNotMatch("[a-z]_[a-z]", refusal.Json.GetProperty("detail").GetString()!);
+    public static void AssertOwnNames(HttpReply rejection) =>
+        Assert.DoesNotMatch("[a-z]_[a-z]", rejection.Json.GetProperty("detail").GetString()!);
 }

@@ -6,12 +6,12 @@ namespace Coordinator.Tests.Silo;
 /// </param>
 internal sealed class HurriedTime(TimeSpan? only = null) : TimeProvider
 {
-    private const int Haste = 100;
+    private const int SpeedFactor = 100;
 
-    public override long GetTimestamp() => System.GetTimestamp() * (only is null ? Haste : 1);
+    public override long GetTimestamp() => System.GetTimestamp() * (only is null ? SpeedFactor : 1);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         System.CreateTimer(callback, state, Sooner(dueTime), Sooner(period));
 
-    private TimeSpan Sooner(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time != (only ?? time) ? time : time / Haste;
+    private TimeSpan Sooner(TimeSpan time) => time == Timeout.InfiniteTimeSpan || time != (only ?? time) ? time : time / SpeedFactor;
 }

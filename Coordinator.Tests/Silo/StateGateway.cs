@@ -63,9 +63,9 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
 
     public override async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)
     {
-        QueryAnswer answer = await QueryAsync(
+        QueryAnswer response = await QueryAsync(
             new Query { Identity = who, CheckAccess = new CheckAccess { Permission = permission } }, abandoned);
-        return answer.Error == ErrorCode.Ok ? null : answer;
+        return response.Error == ErrorCode.Ok ? null : response;
     }
 
     public override async IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, [EnumeratorCancellation] CancellationToken abandoned)

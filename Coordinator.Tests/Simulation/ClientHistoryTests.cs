@@ -14,7 +14,7 @@ public sealed class ClientHistoryTests
     /// The maximum number of seeds to search for a bug. It is far higher than currently needed, because any code change
     /// alters which seeds expose a bug.
     /// </summary>
-    private const long SeedsMax = 300;
+    private const long MaxSeeds = 300;
 
     [Theory]
     [Trait("Category", "Long")]
@@ -38,7 +38,7 @@ public sealed class ClientHistoryTests
             NoticedBy = ["linearizable histories"],
             Seed = seed,
         };
-        Assert.NotNull(PlantedProgram.With(bug).Hunt(SeedsMax).Seed);
+        Assert.NotNull(PlantedProgram.With(bug).Hunt(MaxSeeds).Seed);
     }
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     /// The number of seeds to search if a code change means that the seed in the bug's description file no longer
     /// exposes the bug. Nearly every bug appears within this many seeds.
     /// </summary>
-    private const long SeedsMax = 50;
+    private const long MaxSeeds = 50;
 
     /// <summary>
     /// The two planted bugs that the regular test run checks: one in the product's source code and one in the simulated
@@ -71,9 +71,9 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     private void AssertNoticed(string name)
     {
         PlantedBug bug = PlantedBugs.Named(name);
-        (ulong? seed, string others) = PlantedProgram.With(bug).Hunt(SeedsMax);
+        (ulong? seed, string others) = PlantedProgram.With(bug).Hunt(MaxSeeds);
         Assert.True(seed is not null, $"""
-            "{name}" is no longer noticed by {string.Join(" or ", bug.NoticedBy)}: not at seed {bug.Seed}, nor at 1 to {SeedsMax}, where only this was violated: {others}.
+            "{name}" is no longer noticed by {string.Join(" or ", bug.NoticedBy)}: not at seed {bug.Seed}, nor at 1 to {MaxSeeds}, where only this was violated: {others}.
             Look for another seed, and put it into the bug's page in tools/Coordinator.Simulation/Bugs:
             dotnet run -c Release --project tools/Coordinator.Simulation -- --bugs --only "{name}"
             If there is none, the invariant is blind to it, or the code is now safe without the line that the bug changes.

@@ -8,8 +8,8 @@ namespace Coordinator.Tests.Simulation;
 
 public sealed class ShrinkerTests
 {
-    private const long SeedsMax = 500;
-    private const long RunsMax = 80;
+    private const long MaxSeeds = 500;
+    private const long MaxRuns = 80;
 
     [Fact]
     public void Failing_seed_shrinks_to_a_smaller_replayable_run_that_violates_the_same_invariant() =>
@@ -22,13 +22,13 @@ public sealed class ShrinkerTests
     private static void Shrinks(string name)
     {
         PlantedBug bug = PlantedBugs.Named(name);
-        ulong seed = BugHunt.Hunt(bug, SeedsMax).Seed!.Value;
+        ulong seed = BugHunt.Hunt(bug, MaxSeeds).Seed!.Value;
 
-        ShrunkRun shrunk = Assert.IsType<ShrunkRun>(new Shrinker(seed, bug, RunsMax).Shrink());
+        ShrunkRun shrunk = Assert.IsType<ShrunkRun>(new Shrinker(seed, bug, MaxRuns).Shrink());
 
         Assert.True(shrunk.Faults.Count < shrunk.Plan.Count, $"{shrunk.Faults.Count} of {shrunk.Plan.Count} faults remain after shrinking");
         Assert.True(shrunk.SafetyUs < shrunk.Scenario.SafetyUs);
-        Assert.InRange(shrunk.Runs, 2, RunsMax);
+        Assert.InRange(shrunk.Runs, 2, MaxRuns);
         Assert.Equal(shrunk.Whole.Invariant, shrunk.Violation.Invariant);
         var replayed = Assert.Throws<InvariantViolation>(() => SimulationRun.Run(seed, bug, reduction: shrunk.Smallest));
         Assert.Equal(shrunk.Violation.Message, replayed.Message);
@@ -40,7 +40,7 @@ public sealed class ShrinkerTests
     {
         PlantedBug bug = PlantedBugs.Named("a write is acknowledged before it is durable");
         // Every seed exposes this bug, but some need network disturbance or a fault to expose it in time.
-        ShrunkRun[] shrunk = [.. Enumerable.Range(1, 6).Select(seed => new Shrinker((ulong)seed, bug, RunsMax).Shrink()).OfType<ShrunkRun>()];
+        ShrunkRun[] shrunk = [.. Enumerable.Range(1, 6).Select(seed => new Shrinker((ulong)seed, bug, MaxRuns).Shrink()).OfType<ShrunkRun>()];
         ShrunkRun least = Assert.Single(shrunk.Where(run => run.Faults.Count == 0 && run.Smallest.IsCalm).Take(1));
         Assert.True(least.Clients < least.Scenario.Clients || least.Scenario.Clients == 2);
     }
@@ -50,7 +50,7 @@ public sealed class ShrinkerTests
     public void Replay_command_that_the_shrinker_prints_reproduces_the_violation()
     {
         PlantedProgram program = PlantedProgram.With(PlantedBugs.Named("a fencing token is reused"));
-        ulong seed = program.Hunt(SeedsMax).Seed!.Value;
+        ulong seed = program.Hunt(MaxSeeds).Seed!.Value;
         using var shrinking = new StringWriter();
         Assert.Equal(1, program.Run(["--shrink", $"{seed}", "--only", "a fencing token is reused", "--limit", "40"], shrinking, TextWriter.Null));
         string[] lines = shrinking.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries);
@@ -65,7 +65,7 @@ public sealed class ShrinkerTests
     [Fact]
     public void Shrinking_a_passing_seed_reports_that_there_is_nothing_to_shrink()
     {
-        Assert.Null(new Shrinker(2, PlantedBug.None, RunsMax).Shrink());
+        Assert.Null(new Shrinker(2, PlantedBug.None, MaxRuns).Shrink());
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--shrink", "2"], output, TextWriter.Null));
         Assert.Contains("nothing to shrink", output.ToString(), StringComparison.Ordinal);
@@ -83,7 +83,8 @@ public sealed class ShrinkerTests
         SimulationRun.Run(Seed, PlantedBug.None, whole);
         SimulationRun.Run(Seed, PlantedBug.None, reduced, reduction: new Reduction { Faults = kept });
 
-        string[] before = whole.ToString().Split('\n').TakeWhile(line => !line.EndsWith($"fault {left.Number}: {left.Kind}", StringComparison.Ordinal)).ToArray();
+        string[] before = whole.ToString().Split('\n')
+            .TakeWhile(line => !line.EndsWith($"fault {left.Number}: {left.Kind}", StringComparison.Ordinal)).ToArray();
         Assert.True(before.Length > 100);
         Assert.Equal(before, reduced.ToString().Split('\n').Take(before.Length));
         Assert.DoesNotContain($"fault {left.Number}:", reduced.ToString(), StringComparison.Ordinal);

@@ -22,7 +22,7 @@ public sealed class SimulatedDatabaseTests
     {
         _database = new SimulatedDatabase("1", _events, new Prng(1), new Trace(_events, null, false), _happenings)
         {
-            Refusing = InvariantSet.Refusing,
+            Rejecting = InvariantSet.Rejecting,
         };
         var row = new SimulatedRow
         {
@@ -69,10 +69,10 @@ public sealed class SimulatedDatabaseTests
         _database.Faults = new StorageFaults { UnknownLateChance = 1 };
         Assert.Equal(WriteOutcome.Unknown, Write(Entries(1, 1, 11), waitUs: 400));
         _database.Faults = StorageFaults.None;
-        ActivationAnswer? answer = null;
-        _database.Reactivate(Key, 1, 0, _database.NewMark(), [], given => answer = given);
+        ActivationResponse? response = null;
+        _database.Reactivate(Key, 1, 0, _database.NewMark(), [], given => response = given);
         _events.RunUntil(_events.NowUs + 10_000_000);
-        LoadedPeer loaded = Assert.IsType<ActivationAnswer.Activated>(answer).Peer;
+        LoadedPeer loaded = Assert.IsType<ActivationResponse.Activated>(response).Peer;
         bool landedFirst = loaded.Entries.Count == 1;
         Assert.Equal(landedFirst ? 11 : 10, _database.Find(Key)!.LastIndex);
         Assert.Equal(1, _happenings[Happening.LateWriteLanded] + _happenings[Happening.LateWriteFenced]);
@@ -92,13 +92,13 @@ public sealed class SimulatedDatabaseTests
     {
         Activate();
         WriteOutcome? outcome = null;
-        ActivationAnswer? answer = null;
+        ActivationResponse? response = null;
         _database.Write(Entries(1, 1, 11), given => outcome = given);
         _events.RunUntil(_events.NowUs + 400);
-        _database.Activate(Key, given => answer = given);
+        _database.Activate(Key, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
         Assert.Equal(WriteOutcome.Committed, outcome);
-        Assert.Single(Assert.IsType<ActivationAnswer.Activated>(answer).Peer.Entries);
+        Assert.Single(Assert.IsType<ActivationResponse.Activated>(response).Peer.Entries);
     }
 
     [Fact]
@@ -106,10 +106,10 @@ public sealed class SimulatedDatabaseTests
     {
         Activate();
         long mark = _database.NewMark();
-        Assert.IsType<ActivationAnswer.Activated>(Reactivate(1, mark, []));
-        Assert.IsType<ActivationAnswer.Activated>(Reactivate(1, _database.NewMark(), [mark]));
+        Assert.IsType<ActivationResponse.Activated>(Reactivate(1, mark, []));
+        Assert.IsType<ActivationResponse.Activated>(Reactivate(1, _database.NewMark(), [mark]));
         Activate();
-        Assert.Equal(4, Assert.IsType<ActivationAnswer.Superseded>(Reactivate(1, _database.NewMark(), [mark])).Epoch);
+        Assert.Equal(4, Assert.IsType<ActivationResponse.Superseded>(Reactivate(1, _database.NewMark(), [mark])).Epoch);
     }
 
     [Fact]
@@ -119,9 +119,9 @@ public sealed class SimulatedDatabaseTests
         _database.TakeBackup();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11)));
         _database.Restore();
-        Assert.IsType<ActivationAnswer.WentBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
+        Assert.IsType<ActivationResponse.WentBack>(Reactivate(1, _database.NewMark(), [], acknowledged: 1));
         _database.Empty();
-        Assert.IsType<ActivationAnswer.Missing>(Reactivate(1, _database.NewMark(), []));
+        Assert.IsType<ActivationResponse.Missing>(Reactivate(1, _database.NewMark(), []));
         Assert.Equal(WriteOutcome.Missing, Write(Entries(1, 2, 12)));
     }
 
@@ -151,18 +151,18 @@ public sealed class SimulatedDatabaseTests
 
     private void Activate()
     {
-        ActivationAnswer? answer = null;
-        _database.Activate(Key, given => answer = given);
+        ActivationResponse? response = null;
+        _database.Activate(Key, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
-        Assert.IsType<ActivationAnswer.Activated>(answer);
+        Assert.IsType<ActivationResponse.Activated>(response);
     }
 
-    private ActivationAnswer? Reactivate(long epoch, long mark, long[] earlier, long acknowledged = 0)
+    private ActivationResponse? Reactivate(long epoch, long mark, long[] earlier, long acknowledged = 0)
     {
-        ActivationAnswer? answer = null;
-        _database.Reactivate(Key, epoch, acknowledged, mark, earlier, given => answer = given);
+        ActivationResponse? response = null;
+        _database.Reactivate(Key, epoch, acknowledged, mark, earlier, given => response = given);
         _events.RunUntil(_events.NowUs + 1_000_000);
-        return answer;
+        return response;
     }
 
     private WriteOutcome? Write(PeerWrite write, long waitUs = 10_000_000)

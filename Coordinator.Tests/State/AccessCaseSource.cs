@@ -28,15 +28,15 @@ internal sealed class AccessCaseSource(Random random)
         {
             var binding = new AccessBinding { Role = $"role-{random.Next(roles)}", Everybody = random.Next(8) == 0 };
             if (random.Next(2) == 0)
-                binding.Groups.Add(AccessThings.GroupName);
+                binding.Groups.Add(AccessFixture.GroupName);
             else
-                binding.Identities.Add(Pick(AccessThings.Users).Name is { Length: > 0 } name ? name : "somebody else");
+                binding.Identities.Add(Pick(AccessFixture.Users).Name is { Length: > 0 } name ? name : "somebody else");
             policy.Bindings.Add(binding);
         }
         return policy;
     }
 
-    public Command Command(AccessThings things, Identity who)
+    public Command Command(AccessFixture things, Identity who)
     {
         Command command = random.Next(32) switch
         {
@@ -45,7 +45,7 @@ internal sealed class AccessCaseSource(Random random)
             2 => Renew(things, Name()),
             3 => Release(things, Name()),
             4 => new Command { PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy(), ExpectedVersion = long.MaxValue } },
-            5 => new Command { CreateAccessToken = new CreateAccessToken { Hash = AccessThings.TokenHash, Identity = "x" } },
+            5 => new Command { CreateAccessToken = new CreateAccessToken { Hash = AccessFixture.TokenHash, Identity = "x" } },
             6 => new Command { EndAccessToken = new EndAccessToken { TokenId = random.Next(1, 60) } },
             7 => new Command { CompactConfig = new CompactConfig { Revision = 1 } },
             8 => new Command { PutConfig = new PutConfig { Key = Name() } },
@@ -59,7 +59,7 @@ internal sealed class AccessCaseSource(Random random)
             16 => new Command { DowngradeLock = new DowngradeLock { Name = Name() } },
             17 => new Command { Proclaim = new Proclaim { Name = Name() } },
             18 => new Command { HandOver = new HandOver { Name = Name(), ToSessionId = things.OthersSession } },
-            19 => new Command { CancelWait = new CancelWait { RequestId = AccessThings.WaitingRequest } },
+            19 => new Command { CancelWait = new CancelWait { RequestId = AccessFixture.WaitingRequest } },
             20 => new Command { EndSession = new EndSession() },
             21 => new Command { PutJob = new PutJob { Name = Name(), Schedule = "@daily" } },
             22 => new Command { ChangeJob = new ChangeJob { Name = Name(), Change = Pick(Changes) } },
@@ -71,10 +71,10 @@ internal sealed class AccessCaseSource(Random random)
         return command;
     }
 
-    public Query Query(AccessThings things, Identity who) => random.Next(22) switch
+    public Query Query(AccessFixture things, Identity who) => random.Next(22) switch
     {
         0 => new Query { GetSession = new GetSession { SessionId = Session(things, who) } },
-        1 => new Query { GetWait = new GetWait { SessionId = Session(things, who), RequestId = AccessThings.WaitingRequest } },
+        1 => new Query { GetWait = new GetWait { SessionId = Session(things, who), RequestId = AccessFixture.WaitingRequest } },
         2 => new Query { GetConfig = new GetConfig { Key = Name() } },
         3 => new Query { ListConfig = new ListConfig { Prefix = Prefix(), CountOnly = random.Next(2) == 0 } },
         4 => new Query { GetLock = new GetLock { Kind = AnyHolding(), Name = Name() } },
@@ -83,7 +83,7 @@ internal sealed class AccessCaseSource(Random random)
         7 => new Query { ListForcedReleases = new ListForcedReleases() },
         8 => new Query { GetAccessPolicy = new GetAccessPolicy() },
         9 => new Query { ListAccessTokens = new ListAccessTokens() },
-        10 => new Query { FindAccessToken = new FindAccessToken { Hash = AccessThings.TokenHash } },
+        10 => new Query { FindAccessToken = new FindAccessToken { Hash = AccessFixture.TokenHash } },
         11 => new Query { ListAudit = new ListAudit() },
         12 => new Query { FindKeys = new FindKeys { Prefix = Prefix(), Folders = random.Next(2) == 0 } },
         13 => new Query { FindHoldings = FindHoldings() },
@@ -97,7 +97,7 @@ internal sealed class AccessCaseSource(Random random)
         _ => new Query { CheckAccess = new CheckAccess { Permission = Pick(Enum.GetValues<Permission>()), Kind = Pick(Kinds), Prefix = Prefix() } },
     };
 
-    public Watch Watch(AccessThings things, Identity who) => random.Next(6) switch
+    public Watch Watch(AccessFixture things, Identity who) => random.Next(6) switch
     {
         0 => new Watch { Session = new ObserveSession { SessionId = Session(things, who) } },
         1 => new Watch { Election = new ObserveElection { Name = Name() } },
@@ -116,17 +116,17 @@ internal sealed class AccessCaseSource(Random random)
             or { SetSemaphoreLimit: not null } or { ChangeJob: not null };
     }
 
-    private static Command Renew(AccessThings things, string name) =>
+    private static Command Renew(AccessFixture things, string name) =>
         new() { RenewLease = new RenewLease { Name = name, LeaseId = things.LeaseOf(name) } };
 
-    private static Command Release(AccessThings things, string name) =>
+    private static Command Release(AccessFixture things, string name) =>
         new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = things.LeaseOf(name) } };
 
     private AcquireLock Acquire()
     {
         var acquire = new AcquireLock { Kind = (HoldingKind)random.Next(3), Name = Name() };
         if (acquire.Kind == HoldingKind.Semaphore)
-            (acquire.Permits, acquire.Limit) = (1, AccessThings.Limit);
+            (acquire.Permits, acquire.Limit) = (1, AccessFixture.Limit);
         string also = Name();
         if (acquire.Kind != HoldingKind.Election && also != acquire.Name && random.Next(2) == 0)
             acquire.Also.Add(new AlsoAcquire { Name = also });
@@ -168,12 +168,12 @@ internal sealed class AccessCaseSource(Random random)
         return grant;
     }
 
-    private long Session(AccessThings things, Identity who) =>
+    private long Session(AccessFixture things, Identity who) =>
         random.Next(3) > 0 && things.SessionOf(who) is not 0 and var own ? own : things.OthersSession;
 
     private HoldingKind AnyHolding() => (HoldingKind)random.Next(4);
 
-    private string Name() => Pick(AccessThings.Names);
+    private string Name() => Pick(AccessFixture.Names);
 
     private string Prefix() => Pick(Prefixes);
 

@@ -14,7 +14,7 @@ public sealed class AccessPropertyTests
 
     private static readonly int Cases = RunSize.Of("COORDINATOR_ACCESS_CASES", 10_000);
 
-    private readonly HashSet<Enum> _refused = [];
+    private readonly HashSet<Enum> _rejected = [];
     private readonly HashSet<Enum> _allowed = [];
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class AccessPropertyTests
             .. Enum.GetValues<Watch.WatchOneofCase>().Except([Watch.WatchOneofCase.None]).Cast<Enum>(),
         ];
         Assert.Empty(all.Except(_allowed));
-        Assert.Empty(all.Except(_refused));
+        Assert.Empty(all.Except(_rejected));
     }
 
     internal static void CheckAlone() => new AccessPropertyTests().RunAll();
@@ -50,14 +50,14 @@ public sealed class AccessPropertyTests
         var random = new Random(seed);
         var source = new AccessCaseSource(random);
         AccessPolicy policy = source.Policy();
-        var there = new AccessThings(policy, areThere: true);
-        var missing = new AccessThings(policy, areThere: false);
-        var used = new AccessThings(policy, areThere: true);
+        var there = new AccessFixture(policy, areThere: true);
+        var missing = new AccessFixture(policy, areThere: false);
+        var used = new AccessFixture(policy, areThere: true);
         var rights = new NaiveRights(policy, there);
         byte[] before = there.Group.SnapshotContents();
         for (int i = 0; i < CasesPerPolicy; i++)
         {
-            Identity who = random.Next(10) == 0 ? AccessThings.Operator : AccessThings.Users[random.Next(AccessThings.Users.Length)];
+            Identity who = random.Next(10) == 0 ? AccessFixture.Operator : AccessFixture.Users[random.Next(AccessFixture.Users.Length)];
             switch (random.Next(4))
             {
                 case 0:
@@ -72,16 +72,16 @@ public sealed class AccessPropertyTests
                     Note(expected, command.OperationCase);
                     if (expected != ErrorCode.Ok)
                     {
-                        ApplyResult refused = there.Apply(command.Clone(), who);
-                        Require(expected, refused.Result.Error, who, command, policy);
-                        Assert.Equal(missing.Apply(command, who), refused);
+                        ApplyResult rejected = there.Apply(command.Clone(), who);
+                        Require(expected, rejected.Result.Error, who, command, policy);
+                        Assert.Equal(missing.Apply(command, who), rejected);
                         break;
                     }
                     ErrorCode error = used.Apply(command, who).Result.Error;
                     if (error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound)
                         Require(expected, error, who, command, policy);
                     if (command.EndSession is not null)
-                        used = new AccessThings(policy, areThere: true);
+                        used = new AccessFixture(policy, areThere: true);
                     break;
             }
         }
@@ -89,24 +89,24 @@ public sealed class AccessPropertyTests
         Assert.Equal(before, there.Group.SnapshotContents());
     }
 
-    private void Check(AccessThings there, AccessThings missing, NaiveRights rights, Identity who, Query query)
+    private void Check(AccessFixture there, AccessFixture missing, NaiveRights rights, Identity who, Query query)
     {
         query.Identity = who;
         ErrorCode expected = rights.Of(who, query);
         Note(expected, query.QueryCase);
-        QueryAnswer answer = WithoutPosition(there.Group.State.Query(query));
+        QueryAnswer response = WithoutPosition(there.Group.State.Query(query));
         if (expected != ErrorCode.Ok)
         {
-            Require(expected, answer.Error, who, query, there.Group.State.Access.Policy);
-            Assert.Equal(WithoutPosition(missing.Group.State.Query(query)), answer);
+            Require(expected, response.Error, who, query, there.Group.State.Access.Policy);
+            Assert.Equal(WithoutPosition(missing.Group.State.Query(query)), response);
         }
-        else if (answer.Error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound)
+        else if (response.Error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound)
         {
-            Require(expected, answer.Error, who, query, there.Group.State.Access.Policy);
+            Require(expected, response.Error, who, query, there.Group.State.Access.Policy);
         }
     }
 
-    private void Check(AccessThings there, AccessThings missing, NaiveRights rights, Identity who, Watch watch)
+    private void Check(AccessFixture there, AccessFixture missing, NaiveRights rights, Identity who, Watch watch)
     {
         watch.Identity = who;
         ErrorCode expected = rights.Of(who, watch);
@@ -116,13 +116,13 @@ public sealed class AccessPropertyTests
             Assert.Equal(expected, AccessChecks.Check(missing.Group.State, watch));
     }
 
-    private static QueryAnswer WithoutPosition(QueryAnswer answer)
+    private static QueryAnswer WithoutPosition(QueryAnswer response)
     {
-        answer.Position = null;
-        return answer;
+        response.Position = null;
+        return response;
     }
 
-    private void Note(ErrorCode expected, Enum what) => (expected == ErrorCode.Ok ? _allowed : _refused).Add(what);
+    private void Note(ErrorCode expected, Enum what) => (expected == ErrorCode.Ok ? _allowed : _rejected).Add(what);
 
     private static void Require(ErrorCode expected, ErrorCode found, Identity who, object request, AccessPolicy policy)
     {

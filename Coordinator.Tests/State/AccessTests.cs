@@ -246,9 +246,9 @@ public sealed class AccessTests
     {
         var policy = new AccessPolicy { Enabled = true };
 
-        CommandResult refused = Apply(new Command { PutAccessPolicy = new PutAccessPolicy { Policy = policy } }, Shop);
+        CommandResult rejected = Apply(new Command { PutAccessPolicy = new PutAccessPolicy { Policy = policy } }, Shop);
 
-        Assert.Equal(ErrorCode.InvalidRequest, refused.Error);
+        Assert.Equal(ErrorCode.InvalidRequest, rejected.Error);
         Assert.Equal(0, _group.State.Access.Policy.Version);
         Assert.Equal(ErrorCode.Ok, Apply(new Command { PutAccessPolicy = new PutAccessPolicy { Policy = policy } }, Operator).Error);
     }
@@ -293,7 +293,7 @@ public sealed class AccessTests
         Assert.Equal(today, Assert.Single(Ask(new Query { ListAccessTokens = new ListAccessTokens { Limit = 1 } }, Operator).AccessTokens).TokenId);
 
         // Only tokens that expired long ago are purged to make room.
-        for (int i = 3; i <= AccessTokenTable.TokensMax; i++)
+        for (int i = 3; i <= AccessTokenTable.MaxTokens; i++)
             Assert.Equal(ErrorCode.Ok, Create(i, at: 1_000 * day, ends: 0).Error);
         Assert.Equal(ErrorCode.TooManyTokens, Create(0, at: 1_001 * day, ends: 0).Error);
         Assert.Equal(ErrorCode.Ok, Create(0, at: 1_032 * day, ends: 0).Error);
@@ -373,13 +373,13 @@ public sealed class AccessTests
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.KeptLocks));
 
-        ApplyResult refused = group.Apply(new Command
+        ApplyResult rejected = group.Apply(new Command
         {
             Identity = Operator,
             PutAccessPolicy = new PutAccessPolicy { Policy = new AccessPolicy { Enabled = true } },
         });
 
-        Assert.Equal(ErrorCode.InvalidRequest, refused.Result.Error);
+        Assert.Equal(ErrorCode.InvalidRequest, rejected.Result.Error);
         Assert.False(group.State.Access.IsEnabled);
     }
 

@@ -85,7 +85,7 @@ public sealed class CancelTests
         _group.Release(_a, "x");
         _group.Acquire(_a, "x", request: 2);
 
-        Group.IsRefused(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -116,7 +116,7 @@ public sealed class CancelTests
     {
         _group.Cancel(_b, target: 1);
 
-        Group.IsRefused(_group.Put("k", "v", _b, request: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Put("k", "v", _b, request: 1), ErrorCode.RequestMismatch);
         Assert.Equal(0, _group.State.Revision);
     }
 
@@ -125,20 +125,20 @@ public sealed class CancelTests
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_b, "x", request: 1).Result.Token;
-        _group.Put("k", "v", _b, request: 2, answered: 2);
+        _group.Put("k", "v", _b, request: 2, responded: 2);
 
         Group.IsGranted(_group.Cancel(_b, target: 1), token);
         Group.IsCancelled(_group.Cancel(_b, target: 1, release: true), token);
-        Group.IsRefused(_group.Cancel(_b, target: 1, release: true), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.Cancel(_b, target: 1, release: true), ErrorCode.NotWaiting);
     }
 
     [Fact]
     public void Cancel_of_an_acquire_request_that_already_failed_returns_NotWaiting()
     {
-        Group.IsRefused(_group.Acquire(_b, "x", wait: 0, request: 1), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "x", wait: 0, request: 1), ErrorCode.LockNotAcquired);
         ApplyResult cancel = _group.Cancel(_b, target: 1);
 
-        Group.IsRefused(cancel, ErrorCode.NotWaiting);
+        Group.IsRejected(cancel, ErrorCode.NotWaiting);
         Assert.Equal(Outcome.None, cancel.Result.Outcome);
     }
 
@@ -147,7 +147,7 @@ public sealed class CancelTests
     {
         _group.Put("k", "v", _b, request: 1);
 
-        Group.IsRefused(_group.Cancel(_b, target: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Cancel(_b, target: 1), ErrorCode.RequestMismatch);
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class CancelTests
         long wait = _group.LastIndex;
 
         _group.Cancel(_c, target: 7);
-        Group.IsRefused(_group.CancelEntry(_c, wait), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.CancelEntry(_c, wait), ErrorCode.NotWaiting);
 
         Assert.Equal(_b, Assert.Single(_group.Lock("x")!.Waiters).SessionId);
     }
@@ -170,7 +170,7 @@ public sealed class CancelTests
 
         Group.IsCancelled(_group.CancelEntry(_b, wait));
         _group.WaitEnded(wait, Outcome.Cancelled);
-        Group.IsRefused(_group.CancelEntry(_b, wait), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.CancelEntry(_b, wait), ErrorCode.NotWaiting);
     }
 
     [Fact]
@@ -190,9 +190,9 @@ public sealed class CancelTests
     public void Cancel_with_a_stale_request_id_is_rejected()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 5);
-        _group.Put("k", "v", _b, request: 6, answered: 3);
+        _group.Put("k", "v", _b, request: 6, responded: 3);
 
-        Group.IsRefused(_group.Cancel(_b, target: 5, request: 2), ErrorCode.RequestIdStale);
+        Group.IsRejected(_group.Cancel(_b, target: 5, request: 2), ErrorCode.RequestIdStale);
         Assert.Single(_group.Lock("x")!.Waiters);
     }
 
@@ -201,7 +201,7 @@ public sealed class CancelTests
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
-        _group.Put("k", "v", _b, request: 2, answered: 2);
+        _group.Put("k", "v", _b, request: 2, responded: 2);
 
         Group.IsCancelled(_group.Cancel(_b, target: 1));
         _group.WaitEnded(wait, Outcome.Cancelled);
@@ -240,7 +240,7 @@ public sealed class CancelTests
         _group.Acquire(_a, Again, request: 2);
 
         Group.IsCancelled(_group.CancelEntry(_a, token, release: true), token);
-        Group.IsRefused(_group.CancelEntry(_a, token, release: true), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.CancelEntry(_a, token, release: true), ErrorCode.NotWaiting);
         Assert.Equal(_a, _group.HolderOf("x"));
         Group.IsGranted(_group.Cancel(_a, target: 2), token);
     }
@@ -282,7 +282,7 @@ public sealed class CancelTests
         // the session's shared acquisition.
         Release(_a, HoldingKind.Lock, acquire: 1);
         Assert.Equal(2, _group.Lock("x")!.Holders.Count);
-        Group.IsRefused(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.Cancel(_a, target: 1, release: true), ErrorCode.NotWaiting);
         Group.IsCancelled(_group.Cancel(_a, target: 2, release: true), token);
         Assert.Equal(_b, _group.HolderOf("x"));
     }
@@ -361,7 +361,7 @@ public sealed class CancelTests
         Release(_b, HoldingKind.Semaphore, acquire: 1, "s");
 
         Release(_a, HoldingKind.Semaphore, acquire: 3, "s");
-        Group.IsRefused(_group.Cancel(_a, target: 3), ErrorCode.NotWaiting);
+        Group.IsRejected(_group.Cancel(_a, target: 3), ErrorCode.NotWaiting);
         Assert.Equal(Outcome.Granted, _group.Cancel(_a, target: 2).Result.Outcome);
     }
 

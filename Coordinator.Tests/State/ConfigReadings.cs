@@ -17,13 +17,13 @@ internal static class ConfigReadings
 
     private static void CheckAt(Group group, NaiveConfig model, long revision, string prefix)
     {
-        QueryAnswer answer = group.State.Query(
+        QueryAnswer response = group.State.Query(
             new Query { ListConfig = new ListConfig { Prefix = prefix, Revision = revision } });
         QueryAnswer one = group.State.Query(new Query { GetConfig = new GetConfig { Key = "b/c", Revision = revision } });
         ErrorCode error = revision > model.Revision ? ErrorCode.RevisionInFuture
             : revision < model.Compacted ? ErrorCode.Compacted
             : ErrorCode.Ok;
-        Assert.Equal(error, answer.Error);
+        Assert.Equal(error, response.Error);
         if (error != ErrorCode.Ok)
         {
             Assert.Equal(error, one.Error);
@@ -32,13 +32,13 @@ internal static class ConfigReadings
         Assert.Equal(
             model.At(revision).Where(pair => pair.Key.StartsWith(prefix, StringComparison.Ordinal))
                 .Select(pair => NaiveConfig.EntryOf(pair.Key, pair.Value)),
-            answer.Entries);
+            response.Entries);
         Assert.Equal(
             model.At(revision).TryGetValue("b/c", out ModelRecord? record) ? [NaiveConfig.EntryOf("b/c", record)] : [],
             one.Entries);
         QueryAnswer count = group.State.Query(
             new Query { ListConfig = new ListConfig { Prefix = prefix, Revision = revision, CountOnly = true } });
-        Assert.Equal((answer.Entries.Count, 0), (count.Count, count.Entries.Count));
+        Assert.Equal((response.Entries.Count, 0), (count.Count, count.Entries.Count));
     }
 
     private static void CheckEvents(Group group, NaiveConfig model, long from, string key, Random random)

@@ -42,7 +42,7 @@ public sealed class ConfigTests
     {
         Put("a");
 
-        Group.IsRefused(_group.Delete("b"), ErrorCode.KeyNotFound);
+        Group.IsRejected(_group.Delete("b"), ErrorCode.KeyNotFound);
         Assert.Equal(1, _group.State.Revision);
     }
 
@@ -172,8 +172,8 @@ public sealed class ConfigTests
 
     private ConfigEntry? Get(string key)
     {
-        QueryAnswer answer = _group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
-        return answer.Error == ErrorCode.KeyNotFound ? null : Assert.Single(answer.Entries);
+        QueryAnswer response = _group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
+        return response.Error == ErrorCode.KeyNotFound ? null : Assert.Single(response.Entries);
     }
 
     private long Count(string prefix, string after = "", long revision = 0) => _group.State.Query(new Query
@@ -183,13 +183,13 @@ public sealed class ConfigTests
 
     private QueryAnswer List(string prefix, string after = "", int limit = 0, bool keysOnly = false)
     {
-        QueryAnswer answer = _group.State.Query(new Query
+        QueryAnswer response = _group.State.Query(new Query
         {
             ListConfig = new ListConfig { Prefix = prefix, AfterKey = after, Limit = limit, KeysOnly = keysOnly },
         });
-        Assert.Equal(ErrorCode.Ok, answer.Error);
-        return answer;
+        Assert.Equal(ErrorCode.Ok, response.Error);
+        return response;
     }
 
-    private static IEnumerable<string> Keys(QueryAnswer answer) => answer.Entries.Select(entry => entry.Key);
+    private static IEnumerable<string> Keys(QueryAnswer response) => response.Entries.Select(entry => entry.Key);
 }

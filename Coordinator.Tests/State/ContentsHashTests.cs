@@ -114,7 +114,8 @@ public sealed class ContentsHashTests
         {
             byte[] altered = [.. snapshot];
             altered[i] ^= 1;
-            BitConverter.TryWriteBytes(altered.AsSpan(altered.Length - sizeof(uint)), Crc32C.End(Crc32C.Add(Crc32C.Start, altered.AsSpan(0, altered.Length - sizeof(uint)))));
+            BitConverter.TryWriteBytes(altered.AsSpan(altered.Length - sizeof(uint)),
+                Crc32C.End(Crc32C.Add(Crc32C.Start, altered.AsSpan(0, altered.Length - sizeof(uint)))));
             if (TryRead(altered) is not { } state)
                 continue;
             read++;
@@ -140,7 +141,10 @@ public sealed class ContentsHashTests
         string key = $"key/{random.Next(12)}";
         return random.Next(3) == 0
             ? new Command { DeleteConfig = new DeleteConfig { Key = key } }
-            : new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8($"{random.Next(5)}"), ContentType = $"t/{random.Next(3)}" } };
+            : new Command
+            {
+                PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8($"{random.Next(5)}"), ContentType = $"t/{random.Next(3)}" },
+            };
     }
 
     private static ConfigRecord Record(

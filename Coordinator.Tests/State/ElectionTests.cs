@@ -55,8 +55,8 @@ public sealed class ElectionTests
     {
         long token = Campaign(_a, "old").Result.Token;
         Campaign(_b, "other");
-        Group.IsRefused(Proclaim(_b, "mine"), ErrorCode.LockNotHeld);
-        Group.IsRefused(Proclaim(_a, "late", token: 1), ErrorCode.LockNotHeld);
+        Group.IsRejected(Proclaim(_b, "mine"), ErrorCode.LockNotHeld);
+        Group.IsRejected(Proclaim(_a, "late", token: 1), ErrorCode.LockNotHeld);
 
         Assert.Equal(Outcome.Done, Proclaim(_a, "new", token).Result.Outcome);
 
@@ -84,8 +84,8 @@ public sealed class ElectionTests
     {
         Campaign(_a, "host-a");
 
-        Group.IsRefused(HandOver(_a, to: _b), ErrorCode.CandidateNotFound);
-        Group.IsRefused(HandOver(_b, to: _a), ErrorCode.LockNotHeld);
+        Group.IsRejected(HandOver(_a, to: _b), ErrorCode.CandidateNotFound);
+        Group.IsRejected(HandOver(_b, to: _a), ErrorCode.LockNotHeld);
 
         Assert.Equal(_a, _group.Info(HoldingKind.Election, "e")!.Holders[0].SessionId);
     }

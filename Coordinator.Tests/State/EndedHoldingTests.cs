@@ -41,7 +41,8 @@ public sealed class EndedHoldingTests
                 ("over", HoldingEnd.MaxHold), ("released", HoldingEnd.Released)],
             past.Values.Select(holding => (holding.Name, holding.End)).Order());
         Assert.All(past.Values, holding => Assert.Equal((Night, Night + Minute), (holding.FromUnixMs, holding.ToUnixMs)));
-        Assert.Equal((worker, "worker-3/812", "label", "ops"), (past["forced"].SessionId, past["forced"].SessionMetadata, past["forced"].Label, past["forced"].EndedBy));
+        Assert.Equal((worker, "worker-3/812", "label", "ops"),
+            (past["forced"].SessionId, past["forced"].SessionMetadata, past["forced"].Label, past["forced"].EndedBy));
         Assert.Equal((0L, "import", lease), (past["lease"].SessionId, past["lease"].Label, past["lease"].Token));
     }
 
@@ -78,7 +79,10 @@ public sealed class EndedHoldingTests
         QueryAnswer page;
         do
         {
-            page = _group.State.Query(new Query { ListPastHoldings = new ListPastHoldings { Limit = 2, BeforeNumber = names.Count == 0 ? 0 : 6 - names.Count } });
+            page = _group.State.Query(new Query
+            {
+                ListPastHoldings = new ListPastHoldings { Limit = 2, BeforeNumber = names.Count == 0 ? 0 : 6 - names.Count },
+            });
             names.AddRange(page.PastHoldings.Select(holding => holding.Name));
         }
         while (page.More);
@@ -133,7 +137,7 @@ public sealed class EndedHoldingTests
                 EndedBy = "",
             });
         }
-        Assert.InRange(list.Count * 1001L, EndedList.LengthMax - (EndedList.BlockSize * 1001L), EndedList.LengthMax);
+        Assert.InRange(list.Count * 1001L, EndedList.MaxLength - (EndedList.BlockSize * 1001L), EndedList.MaxLength);
     }
 
     [Fact]
@@ -166,7 +170,8 @@ public sealed class EndedHoldingTests
         foreach (Group group in groups.Length == 0 ? [_group] : groups)
         {
             group.Apply(new Command { SessionId = session, AcquireLock = new AcquireLock { Name = name }, UnixMs = _unixMs });
-            Assert.Equal(Outcome.Released, group.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = name }, UnixMs = _unixMs }, stamp).Result.Outcome);
+            Assert.Equal(Outcome.Released,
+                group.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = name }, UnixMs = _unixMs }, stamp).Result.Outcome);
         }
     }
 

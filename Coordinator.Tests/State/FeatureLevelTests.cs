@@ -15,9 +15,9 @@ public sealed class FeatureLevelTests
     {
         Group known = AtLevel(FeatureLevels.First);
         Group unknown = AtLevel(FeatureLevels.First);
-        Group.IsRefused(known.Apply(Check()), ErrorCode.InvalidRequest);
+        Group.IsRejected(known.Apply(Check()), ErrorCode.InvalidRequest);
         // An older version skips the operation as an unknown field, so it sees an empty command.
-        Group.IsRefused(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
+        Group.IsRejected(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
         Assert.Equal(unknown.Snapshot(), known.Snapshot());
     }
 
@@ -97,7 +97,7 @@ public sealed class FeatureLevelTests
     {
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Jobs } } });
         Assert.Equal(FeatureLevels.Jobs, FeatureLevels.Required(put));
-        Group.IsRefused(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
+        Group.IsRejected(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
         Assert.Equal(ErrorCode.Ok, AtLevel(FeatureLevels.Jobs).Apply(put).Result.Error);
         Assert.Equal(QuotaKind.Jobs, put.PutAccessPolicy.Policy.Quotas[0].Limits[0].Kind);
     }
@@ -122,7 +122,7 @@ public sealed class FeatureLevelTests
     [InlineData(-1)]
     public void A_feature_level_below_the_first_is_rejected(int level)
     {
-        Group.IsRefused(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
+        Group.IsRejected(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
         Assert.Throws<ArgumentOutOfRangeException>(() => AtLevel(level));
     }
 

@@ -102,15 +102,15 @@ internal sealed class Group(CoordinationState state)
     public ApplyResult Advance(long stamp) => Apply(new Command { AdvanceTime = new AdvanceTime() }, stamp);
 
     public ApplyResult Acquire(
-        long session, string name, long wait = 0, long request = 0, long answered = 0, long stamp = 0) =>
-        Apply(AcquireCommand(session, name, wait, request, answered), stamp);
+        long session, string name, long wait = 0, long request = 0, long responded = 0, long stamp = 0) =>
+        Apply(AcquireCommand(session, name, wait, request, responded), stamp);
 
     public static Command AcquireCommand(
-        long session, string name, long wait = 0, long request = 0, long answered = 0) => new()
+        long session, string name, long wait = 0, long request = 0, long responded = 0) => new()
         {
             SessionId = session,
             RequestId = request,
-            AnsweredBelow = answered,
+            AnsweredBelow = responded,
             AcquireLock = new AcquireLock { Name = name, WaitUs = wait, Label = "label" },
         };
 
@@ -128,29 +128,29 @@ internal sealed class Group(CoordinationState state)
 
     public LockInfo? Info(HoldingKind kind, string name, Identity? who = null)
     {
-        QueryAnswer answer = State.Query(new Query { GetLock = new GetLock { Kind = kind, Name = name }, Identity = who });
-        return answer.Error == ErrorCode.LockNotFound ? null : Assert.Single(answer.Locks);
+        QueryAnswer response = State.Query(new Query { GetLock = new GetLock { Kind = kind, Name = name }, Identity = who });
+        return response.Error == ErrorCode.LockNotFound ? null : Assert.Single(response.Locks);
     }
 
-    public ApplyResult Release(long session, string name, long token = 0, long request = 0, long answered = 0, long stamp = 0) =>
+    public ApplyResult Release(long session, string name, long token = 0, long request = 0, long responded = 0, long stamp = 0) =>
         Apply(
             new Command
             {
                 SessionId = session,
                 RequestId = request,
-                AnsweredBelow = answered,
+                AnsweredBelow = responded,
                 ReleaseLock = new ReleaseLock { Name = name, Token = token },
             },
             stamp);
 
     public ApplyResult Cancel(
-        long session, long target, bool release = false, long request = 0, long answered = 0, long stamp = 0) =>
+        long session, long target, bool release = false, long request = 0, long responded = 0, long stamp = 0) =>
         Apply(
             new Command
             {
                 SessionId = session,
                 RequestId = request,
-                AnsweredBelow = answered,
+                AnsweredBelow = responded,
                 CancelWait = new CancelWait { RequestId = target, ReleaseIfGranted = release },
             },
             stamp);
@@ -161,12 +161,12 @@ internal sealed class Group(CoordinationState state)
         CancelWait = new CancelWait { EntryIndex = entry, ReleaseIfGranted = release },
     });
 
-    public ApplyResult Put(string key, string value, long session = 0, long request = 0, long answered = 0) =>
+    public ApplyResult Put(string key, string value, long session = 0, long request = 0, long responded = 0) =>
         Apply(new Command
         {
             SessionId = session,
             RequestId = request,
-            AnsweredBelow = answered,
+            AnsweredBelow = responded,
             PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(value), ContentType = "text/plain" },
         });
 
@@ -179,8 +179,8 @@ internal sealed class Group(CoordinationState state)
 
     public LockInfo? Lock(string name)
     {
-        QueryAnswer answer = State.Query(new Query { GetLock = new GetLock { Name = name } });
-        return answer.Error == ErrorCode.LockNotFound ? null : Assert.Single(answer.Locks);
+        QueryAnswer response = State.Query(new Query { GetLock = new GetLock { Name = name } });
+        return response.Error == ErrorCode.LockNotFound ? null : Assert.Single(response.Locks);
     }
 
     public long HolderOf(string name) => Lock(name)?.Holders.FirstOrDefault()?.SessionId ?? 0;
@@ -219,7 +219,7 @@ internal sealed class Group(CoordinationState state)
         Assert.Equal(tokenGivenBack, result.Result.Token);
     }
 
-    public static void IsRefused(ApplyResult result, ErrorCode error)
+    public static void IsRejected(ApplyResult result, ErrorCode error)
     {
         Assert.Equal(error, result.Result.Error);
         Assert.False(string.IsNullOrEmpty(result.Message));

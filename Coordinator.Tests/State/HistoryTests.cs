@@ -52,8 +52,8 @@ public sealed class HistoryTests
         Assert.Equal(("3", "4"), (ValueAt("a", 3), ValueAt("a", 4)));
         QueryAnswer below = Get("a", 2);
         Assert.Equal((ErrorCode.Compacted, 3L), (below.Error, below.CompactedRevision));
-        Group.IsRefused(Compact(3), ErrorCode.Compacted);
-        Group.IsRefused(Compact(6), ErrorCode.RevisionInFuture);
+        Group.IsRejected(Compact(3), ErrorCode.Compacted);
+        Group.IsRejected(Compact(6), ErrorCode.RevisionInFuture);
         Assert.Equal(ErrorCode.Compacted, _group.State.ReadEvents("a", false, 3, 1000).Error);
         Assert.Equal(2, _group.State.ReadEvents("a", false, 4, 1000).Revisions.Count);
     }
@@ -179,9 +179,9 @@ public sealed class HistoryTests
         Assert.Equal(("1", "1", null, "2"), (ValueAt("p/a", 8), ValueAt("p/b", 8), ValueAt("p/c", 8), ValueAt("q", 8)));
         Assert.Equal((3L, 1L), (Get("p/a", 0).Entries[0].Version, Get("p/b", 0).Entries[0].Version));
         Assert.Equal(8, RollBack("p/", 3).Result.Revision);
-        Group.IsRefused(RollBack("", 9), ErrorCode.RevisionInFuture);
+        Group.IsRejected(RollBack("", 9), ErrorCode.RevisionInFuture);
         Compact(4);
-        Group.IsRefused(RollBack("", 3), ErrorCode.Compacted);
+        Group.IsRejected(RollBack("", 3), ErrorCode.Compacted);
     }
 
     [Fact]
@@ -191,7 +191,7 @@ public sealed class HistoryTests
         foreach (string key in (string[])["0", "a", "b", "c"])
             group.Put(key, "1");
 
-        Group.IsRefused(
+        Group.IsRejected(
             group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 1 } }), ErrorCode.TooManyKeys);
         Assert.Equal(
             5, group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 2 } }).Result.Revision);
@@ -238,7 +238,7 @@ public sealed class HistoryTests
         long session = group.Create();
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "a").Result.Error);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
-        Group.IsRefused(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
+        Group.IsRejected(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
         group.Put("a", "free");
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "c").Result.Error);
@@ -254,9 +254,9 @@ public sealed class HistoryTests
         _group.Apply(new Command { Transaction = big });
         _group.Put("other", "1");
 
-        ConfigEventPage first = _group.State.ReadEvents("k/", isPrefix: true, 1, bytesMax: 1);
-        ConfigEventPage second = _group.State.ReadEvents("k/", isPrefix: true, first.NextRevision, bytesMax: 1);
-        ConfigEventPage rest = _group.State.ReadEvents("k/", isPrefix: true, second.NextRevision, bytesMax: 1);
+        ConfigEventPage first = _group.State.ReadEvents("k/", isPrefix: true, 1, maxBytes: 1);
+        ConfigEventPage second = _group.State.ReadEvents("k/", isPrefix: true, first.NextRevision, maxBytes: 1);
+        ConfigEventPage rest = _group.State.ReadEvents("k/", isPrefix: true, second.NextRevision, maxBytes: 1);
 
         Assert.Equal((1, 2L), (Assert.Single(first.Revisions).Events.Count, first.NextRevision));
         Assert.Equal((100, 3L), (Assert.Single(second.Revisions).Events.Count, second.NextRevision));

@@ -34,7 +34,7 @@ public sealed class HoldTimeTests
         Assert.Null(_group.Lock("x"));
         HoldingEnded ended = Assert.Single(_group.Effects.HoldingsEnded);
         Assert.Equal(("x", _a, token, HoldingEndReason.MaxHoldPassed), (ended.Name, ended.SessionId, ended.Token, ended.Reason));
-        Group.IsRefused(_group.Release(_a, "x", token), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, "x", token), ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class HoldTimeTests
         _group.Advance(Group.Second);
         Assert.Empty(_group.Effects.WaitsEnded);
         Assert.Equal(5 * Group.Second, _group.Lock("x")!.DelayUs);
-        Group.IsRefused(_group.Acquire(_b, "x"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "x"), ErrorCode.LockNotAcquired);
 
         _group.Advance(6 * Group.Second - 1);
         Assert.Empty(_group.Effects.WaitsEnded);
@@ -164,7 +164,7 @@ public sealed class HoldTimeTests
         Assert.Equal(
             (1L, "x", _a, token, "job 7", "ops", "stuck since Monday"),
             (record.Number, record.Name, record.SessionId, record.Token, record.Label, record.Caller, record.Reason));
-        Group.IsRefused(Force("nothing", ""), ErrorCode.LockNotFound);
+        Group.IsRejected(Force("nothing", ""), ErrorCode.LockNotFound);
     }
 
     [Fact]

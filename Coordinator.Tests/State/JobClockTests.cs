@@ -38,7 +38,7 @@ public sealed class JobClockTests
 
         jobs.NowMs += 900;
         Assert.Equal(ErrorCode.Ok, jobs.Put(b, once: true, due: Due).Result.Error);
-        Group.IsRefused(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Theory]
@@ -74,12 +74,12 @@ public sealed class JobClockTests
         {
             jobs.Run(instance, Due);
             jobs.End(instance, RunOutcome.Succeeded);
-            Group.IsRefused(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
             if (what is "new" or "resumed")
                 continue;
             // A run that started under the wrong clock is not started again.
             jobs.NowMs = ahead;
-            Group.IsRefused(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
         }
     }
 
@@ -99,7 +99,7 @@ public sealed class JobClockTests
 
         _jobs.NowMs = Due + 100_500;
         for (int i = 1; i <= 100; i++)
-            Group.IsRefused(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
         _jobs.Run(instance, Due + 101_000);
     }
 
@@ -136,7 +136,7 @@ public sealed class JobClockTests
             long ms = (random.Next(1, 4) * 1_000_000) + random.Next(1_000);
             started.Add(ms);
             added.Add(ms);
-            Assert.InRange(started.Ranges.Count, 1, StartedTimes.RangesMax);
+            Assert.InRange(started.Ranges.Count, 1, StartedTimes.MaxRanges);
             Assert.All(added, one => Assert.Equal(one, started.LastUpTo(one)));
             Assert.DoesNotContain(started.FirstFree(ms), added);
         }

@@ -27,7 +27,8 @@ internal sealed class JobGroup(Group group)
 
     public long Create(long ttl = 3600 * Group.Second) => Log.Create(ttl: ttl, metadata: "instance");
 
-    public ApplyResult Put(long session, string schedule = "A", bool once = false, bool restore = false, string job = Job, long stamp = 0, long due = 0) => Log.Apply(
+    public ApplyResult Put(long session, string schedule = "A",
+        bool once = false, bool restore = false, string job = Job, long stamp = 0, long due = 0) => Log.Apply(
         new Command
         {
             SessionId = session,
@@ -94,14 +95,14 @@ internal sealed class JobGroup(Group group)
     /// <summary>Returns the job, or <see langword="null"/> if it does not exist.</summary>
     public JobInfo? Info(string job = Job, int runs = 100)
     {
-        QueryAnswer answer = Log.State.Query(new Query { ListJobs = new ListJobs { Name = job, Runs = runs } });
-        return answer.Error == ErrorCode.JobNotFound ? null : Assert.Single(answer.Jobs);
+        QueryAnswer response = Log.State.Query(new Query { ListJobs = new ListJobs { Name = job, Runs = runs } });
+        return response.Error == ErrorCode.JobNotFound ? null : Assert.Single(response.Jobs);
     }
 
     /// <summary>
     /// Returns the next batch of job updates for a session that watches its jobs, or <see langword="null"/> if there is
     /// none.
     /// </summary>
-    public WatchPage? Told(long session, long seenIndex) => WatchPages.Next(
+    public WatchPage? Reported(long session, long seenIndex) => WatchPages.Next(
         Log.State, new WatchTicket(new Watch { Jobs = new ObserveJobs { SessionId = session, SeenIndex = seenIndex } }), 1024, Log.State.LogTimeUs);
 }

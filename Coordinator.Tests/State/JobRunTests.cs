@@ -24,16 +24,16 @@ public sealed class JobRunTests
     public void Each_scheduled_run_is_started_only_once()
     {
         long token = _jobs.Run(_a, Due);
-        Group.IsRefused(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
-        Group.IsRefused(_jobs.Start(_b, Due - 1), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_b, Due - 1), ErrorCode.RunAlreadyStarted);
         _jobs.NowMs = Due + 9;
-        Group.IsRefused(_jobs.Start(_b, Due + 1), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_jobs.Start(_b, Due + 1), ErrorCode.LockNotAcquired);
         JobRunInfo run = _jobs.Copy().Info()!.Run;
         Assert.Equal((Due, 1, token, "instance", Due), (run.DueUnixMs, run.Attempt, run.Token, run.Instance, run.StartedUnixMs));
 
         _jobs.End(_a, RunOutcome.Succeeded, stamp: 7);
 
-        Group.IsRefused(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
         JobInfo info = _jobs.Copy().Info()!;
         Assert.Equal((null, null, 0), (info.Run, info.Pending, info.LastSuccessUs));
         JobRunInfo past = Assert.Single(info.Runs);
@@ -45,17 +45,17 @@ public sealed class JobRunTests
     public void A_run_is_rejected_if_it_is_not_due_its_schedule_was_replaced_or_the_job_is_paused()
     {
         _jobs.NowMs = Due - 1;
-        Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
+        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
         _jobs.NowMs = Due;
-        Group.IsRefused(_jobs.Start(_a, Due, version: 1), ErrorCode.ScheduleReplaced);
-        Group.IsRefused(_jobs.Start(_a, Due, job: "unknown"), ErrorCode.JobNotFound);
+        Group.IsRejected(_jobs.Start(_a, Due, version: 1), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Start(_a, Due, job: "unknown"), ErrorCode.JobNotFound);
         _jobs.Change(JobChange.Pause);
-        Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.JobPaused);
-        Group.IsRefused(_jobs.Copy().Start(_a, Due), ErrorCode.JobPaused);
+        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.JobPaused);
+        Group.IsRejected(_jobs.Copy().Start(_a, Due), ErrorCode.JobPaused);
 
         _jobs.NowMs = Due + 5;
         _jobs.Change(JobChange.Resume);
-        Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
         _jobs.Run(_a, Due + 6);
     }
 
@@ -66,7 +66,7 @@ public sealed class JobRunTests
         long plain = _jobs.Create();
         _jobs.Log.Acquire(plain, new AcquireLock { Name = JobGroup.Job, Kept = true, Concurrent = true });
 
-        Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.LockNotAcquired);
         Assert.Equal(plain, Assert.Single(_jobs.Log.Effects.ReleasesRequested).SessionId);
         Assert.Null(_jobs.Info()!.Run);
 
@@ -112,7 +112,7 @@ public sealed class JobRunTests
             else
             {
                 Assert.Null(info.Pending);
-                Group.IsRefused(jobs.Start(other, Due), ErrorCode.RunAlreadyStarted);
+                Group.IsRejected(jobs.Start(other, Due), ErrorCode.RunAlreadyStarted);
             }
         }
     }
@@ -128,7 +128,7 @@ public sealed class JobRunTests
             long waitUs = _jobs.Copy().Info()!.Pending.WaitUs;
             waits.Add(waitUs / Group.Second);
             if (waitUs > 0)
-                Group.IsRefused(_jobs.Start(_a, Due, stamp: _jobs.Log.State.LogTimeUs + waitUs - 1), ErrorCode.RunNotDue);
+                Group.IsRejected(_jobs.Start(_a, Due, stamp: _jobs.Log.State.LogTimeUs + waitUs - 1), ErrorCode.RunNotDue);
             Group.IsGranted(_jobs.Start(_a, Due, again: true, stamp: _jobs.Log.State.LogTimeUs + 1), _jobs.Log.LastIndex);
         }
         Assert.Equal([0, 10, 20, 40, 80, 160, 300, 300], waits[..8]);
@@ -160,12 +160,12 @@ public sealed class JobRunTests
         JobInfo info = _jobs.Info()!;
         Assert.Equal((2, 1, 30 * Group.Second), (info.Pending.Attempt, info.Pending.Failures, info.Pending.WaitUs));
         Assert.Equal((outcome, "why"), (info.Runs[0].Outcome, info.Runs[0].Message));
-        Group.IsRefused(_jobs.Start(_b, Due, stamp: 30 * Group.Second - 1), ErrorCode.RunNotDue);
+        Group.IsRejected(_jobs.Start(_b, Due, stamp: 30 * Group.Second - 1), ErrorCode.RunNotDue);
 
         Group.IsGranted(_jobs.Start(_b, Due, stamp: 30 * Group.Second), _jobs.Log.LastIndex);
         _jobs.End(_b, outcome);
         Assert.Equal((null, 1), (_jobs.Info()!.Pending, _jobs.Info()!.Runs[0].Failures));
-        Group.IsRefused(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -185,7 +185,7 @@ public sealed class JobRunTests
         _jobs.Run(_b, Due + 1);
         Assert.Null(_jobs.Info()!.Pending);
         _jobs.End(_b, RunOutcome.Succeeded);
-        Group.IsRefused(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -199,17 +199,17 @@ public sealed class JobRunTests
         _jobs.Change(JobChange.RunNow);
         PendingRun asked = _jobs.Copy().Info()!.Pending;
         Assert.Equal((Due + 100, 1, true), (asked.DueUnixMs, asked.Attempt, asked.AskedFor));
-        Group.IsRefused(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_jobs.Start(_b, Due + 100), ErrorCode.LockNotAcquired);
 
         // Releasing the lock without a result marks the run as lost. It is not restarted, because the manually
         // requested run replaces it.
         _jobs.Log.Release(_a, JobGroup.Job);
         Assert.Equal(asked, _jobs.Info()!.Pending);
-        Group.IsRefused(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
+        Group.IsRejected(_jobs.Start(_b, Due + 150), ErrorCode.JobPaused);
         Group.IsGranted(_jobs.Start(_b, Due + 100), _jobs.Log.LastIndex);
         Assert.True(_jobs.Info()!.Run.AskedFor);
         _jobs.End(_b, RunOutcome.Succeeded);
-        Group.IsRefused(_jobs.Start(_a, Due + 100), ErrorCode.JobPaused);
+        Group.IsRejected(_jobs.Start(_a, Due + 100), ErrorCode.JobPaused);
     }
 
     [Fact]
@@ -229,7 +229,7 @@ public sealed class JobRunTests
         long due = _jobs.Info()!.Pending.DueUnixMs;
         _jobs.Start(_a, due);
         _jobs.End(_a, RunOutcome.Failed, retryAfter: 3600 * Group.Second);
-        Group.IsRefused(_jobs.Start(_b, due), ErrorCode.RunNotDue);
+        Group.IsRejected(_jobs.Start(_b, due), ErrorCode.RunNotDue);
 
         _jobs.Change(JobChange.RunNow);
         Group.IsGranted(_jobs.Start(_b, due), _jobs.Log.LastIndex);
@@ -245,7 +245,7 @@ public sealed class JobRunTests
         _jobs.NowMs += 1;
         _jobs.Change(JobChange.Resume);
         Assert.Null(_jobs.Info()!.Pending);
-        Group.IsRefused(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
 
         _jobs.Change(JobChange.Pause);
         _jobs.Change(JobChange.RunNow);
@@ -260,9 +260,9 @@ public sealed class JobRunTests
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
         {
             ApplyResult again = jobs.Start(_a, Due, request: 7);
-            Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+            Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
             Assert.Equal(token, again.Result.Token);
-            Group.IsRefused(jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(jobs.Start(_b, Due), ErrorCode.RunAlreadyStarted);
         }
     }
 
@@ -355,18 +355,18 @@ public sealed class JobRunTests
     [Fact]
     public void A_job_can_be_removed_only_when_unused_and_starts_fresh_when_registered_again()
     {
-        Group.IsRefused(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
+        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
         long cron = _jobs.Create();
         _jobs.Run(cron, Due);
         _jobs.Log.End(_a);
         _jobs.Log.End(_b);
-        Group.IsRefused(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
+        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobInUse);
         _jobs.End(cron, RunOutcome.Succeeded);
 
         Assert.Equal(ErrorCode.Ok, _jobs.Change(JobChange.Remove).Result.Error);
-        Group.IsRefused(_jobs.Change(JobChange.Remove), ErrorCode.JobNotFound);
+        Group.IsRejected(_jobs.Change(JobChange.Remove), ErrorCode.JobNotFound);
         Assert.Equal(0, _jobs.Log.State.Jobs.ByName.Count);
-        Group.IsRefused(_jobs.Start(_jobs.Follow(), Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(_jobs.Follow(), Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]

@@ -38,7 +38,7 @@ public sealed class JobScheduleTests
 
         JobInfo info = _jobs.Info()!;
         Assert.Equal(("B", 2_000_000L), (info.Schedule, info.DueAfterUnixMs));
-        Group.IsRefused(_jobs.Start(b, 2_000_000), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(b, 2_000_000), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -50,18 +50,18 @@ public sealed class JobScheduleTests
         long seen = _jobs.Log.LastIndex;
         long restarted = _jobs.Create();
 
-        Group.IsRefused(_jobs.Put(restarted, "A"), ErrorCode.ScheduleReplaced);
-        Group.IsRefused(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
-        Group.IsRefused(_jobs.Start(old, 1_000_000, versionOfA), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(restarted, "A"), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Start(old, 1_000_000, versionOfA), ErrorCode.ScheduleReplaced);
         Assert.Equal(("B", 3), (_jobs.Info()!.Schedule, _jobs.Info()!.InstanceCount));
-        Assert.Null(_jobs.Told(old, seen));
+        Assert.Null(_jobs.Reported(old, seen));
 
         // The deployment is rolled back, so the last instance with the new schedule closes its session.
         _jobs.Log.End(next);
-        Assert.False(Assert.Single(_jobs.Told(restarted, seen + 2)!.Jobs).Followed);
+        Assert.False(Assert.Single(_jobs.Reported(restarted, seen + 2)!.Jobs).Followed);
         Assert.Equal(_jobs.Log.LastIndex + 1, _jobs.Put(restarted, "A").Result.Token);
         Assert.Equal("A", _jobs.Info()!.Schedule);
-        Group.IsRefused(_jobs.Put(_jobs.Create(), "B"), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(_jobs.Create(), "B"), ErrorCode.ScheduleReplaced);
     }
 
     [Fact]
@@ -75,14 +75,14 @@ public sealed class JobScheduleTests
 
         foreach (JobGroup jobs in (JobGroup[])[_jobs, copy])
         {
-            Group.IsRefused(jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+            Group.IsRejected(jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
             Assert.True(jobs.Info()!.Followed);
             jobs.Log.Advance(10 * Group.Second + JobGroup.Minute - 1);
-            Assert.Null(jobs.Told(old, seen));
+            Assert.Null(jobs.Reported(old, seen));
             Assert.Equal(10 * Group.Second + JobGroup.Minute, jobs.Log.State.NextDueUs);
 
             jobs.Log.Advance(10 * Group.Second + JobGroup.Minute);
-            Assert.False(Assert.Single(jobs.Told(old, seen)!.Jobs).Followed);
+            Assert.False(Assert.Single(jobs.Reported(old, seen)!.Jobs).Followed);
             Assert.Equal(ErrorCode.Ok, jobs.Put(old, "A").Result.Error);
         }
     }
@@ -98,7 +98,7 @@ public sealed class JobScheduleTests
         long old = _jobs.Create();
         _jobs.Log.Advance(2 * JobGroup.Minute);
 
-        Group.IsRefused(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(old, "A"), ErrorCode.ScheduleReplaced);
         Assert.Equal(("B", version), (_jobs.Info()!.Schedule, _jobs.Info()!.ScheduleVersion));
     }
 
@@ -122,11 +122,11 @@ public sealed class JobScheduleTests
         Assert.Equal((0, false, true), (_jobs.Info()!.InstanceCount, _jobs.Info()!.Followed, _jobs.Info()!.Once));
         _jobs.Put(cron, "B", once: true);
 
-        Group.IsRefused(_jobs.Put(cron, "A", once: true), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(cron, "A", once: true), ErrorCode.ScheduleReplaced);
         Assert.Equal("B", _jobs.Info()!.Schedule);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(cron, "A", once: true, restore: true).Result.Error);
         Assert.Equal("A", _jobs.Info()!.Schedule);
-        Group.IsRefused(_jobs.Put(cron, "B", once: true), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Put(cron, "B", once: true), ErrorCode.ScheduleReplaced);
     }
 
     [Fact]
@@ -138,11 +138,11 @@ public sealed class JobScheduleTests
         foreach (long session in (long[])[cron, other])
             Assert.Equal(ErrorCode.Ok, _jobs.Log.Apply(new Command { SessionId = session, PutJob = put }).Result.Error);
 
-        Group.IsRefused(_jobs.Start(cron, 1_999_999), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(cron, 1_999_999), ErrorCode.RunAlreadyStarted);
         _jobs.Run(cron, 2_000_000);
         _jobs.End(cron, RunOutcome.Succeeded);
         _jobs.Log.Apply(new Command { SessionId = other, PutJob = put });
-        Group.IsRefused(_jobs.Start(other, 2_000_000), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(_jobs.Start(other, 2_000_000), ErrorCode.RunAlreadyStarted);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class JobScheduleTests
         for (int i = 0; i <= 17; i++)
             _jobs.Put(cron, $"{i}", once: true);
 
-        Group.IsRefused(_jobs.Copy().Put(cron, "1", once: true), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(_jobs.Copy().Put(cron, "1", once: true), ErrorCode.ScheduleReplaced);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(cron, "0", once: true).Result.Error);
     }
 
@@ -161,7 +161,7 @@ public sealed class JobScheduleTests
     {
         long instance = _jobs.Follow("A", job: "followed");
         long cron = _jobs.Create();
-        for (int i = 1; i < JobTable.JobsMax; i++)
+        for (int i = 1; i < JobTable.MaxJobs; i++)
             _jobs.Put(cron, job: $"j{i}", once: true, stamp: 1000 + i);
         _jobs.Put(cron, job: "j1", once: true, stamp: 100_000);
 
@@ -182,7 +182,7 @@ public sealed class JobScheduleTests
         foreach (string job in (string[])["shop/idle", "shop/paused"])
             Assert.Equal(ErrorCode.Ok, Put(shop, ofShop, job));
         group.Apply(shop, new Command { ChangeJob = new ChangeJob { Name = "shop/paused", Change = JobChange.Pause, AsOfUnixMs = 1 } });
-        for (int i = 2; i < JobTable.JobsMax; i++)
+        for (int i = 2; i < JobTable.MaxJobs; i++)
             Put(batch, ofBatch, $"batch/{i:d5}");
         foreach (string job in (string[])["batch/00002", "batch/00004"])
             group.Apply(batch, new Command { ChangeJob = new ChangeJob { Name = job, Change = JobChange.RunNow, AsOfUnixMs = 1 } });
@@ -191,7 +191,7 @@ public sealed class JobScheduleTests
         for (int i = 0; i < 3; i++)
             Assert.Equal(ErrorCode.Ok, Put(batch, ofBatch, $"batch/new-{i}"));
 
-        Assert.Equal(JobTable.JobsMax, group.State.Jobs.ByName.Count);
+        Assert.Equal(JobTable.MaxJobs, group.State.Jobs.ByName.Count);
         Assert.All((string[])["shop/idle", "shop/paused", "batch/00002", "batch/00003", "batch/00004"], job => Assert.NotNull(group.State.Jobs.Find(job)));
         Assert.All((string[])["batch/00005", "batch/00006", "batch/00007"], job => Assert.Null(group.State.Jobs.Find(job)));
 
@@ -205,16 +205,16 @@ public sealed class JobScheduleTests
     [Fact]
     public void A_new_job_is_rejected_when_the_limit_is_reached_and_all_jobs_are_in_use()
     {
-        for (int i = 0, session = 0; i < JobTable.JobsMax; i++)
+        for (int i = 0, session = 0; i < JobTable.MaxJobs; i++)
         {
-            if (i % JobTable.FollowedMax == 0)
+            if (i % JobTable.MaxFollowed == 0)
                 session = (int)_jobs.Create();
             _jobs.Put(session, job: $"j{i}");
-            if (i == JobTable.FollowedMax - 1)
-                Group.IsRefused(_jobs.Put(session, job: "one more"), ErrorCode.TooManyJobs);
+            if (i == JobTable.MaxFollowed - 1)
+                Group.IsRejected(_jobs.Put(session, job: "one more"), ErrorCode.TooManyJobs);
         }
         long last = _jobs.Create();
-        Group.IsRefused(_jobs.Put(last, job: "new"), ErrorCode.TooManyJobs);
+        Group.IsRejected(_jobs.Put(last, job: "new"), ErrorCode.TooManyJobs);
 
         _jobs.Log.End(last - 1);
         Assert.Equal(ErrorCode.Ok, _jobs.Put(last, job: "j0").Result.Error);
@@ -230,7 +230,8 @@ public sealed class JobScheduleTests
         Apply(shop, new Command { SessionId = session, PutJob = new PutJob { Name = JobGroup.Job, Schedule = "A", AsOfUnixMs = 1 } });
         long version = _jobs.Log.LastIndex;
         Apply(boss, new Command { ChangeJob = new ChangeJob { Name = JobGroup.Job, Change = JobChange.Pause, AsOfUnixMs = 1 } });
-        Assert.Equal(ErrorCode.PermissionDenied, Apply(shop, new Command { ChangeJob = new ChangeJob { Name = JobGroup.Job, Change = JobChange.Resume } }).Error);
+        Assert.Equal(ErrorCode.PermissionDenied,
+            Apply(shop, new Command { ChangeJob = new ChangeJob { Name = JobGroup.Job, Change = JobChange.Resume } }).Error);
         Assert.Equal(1, Find().InstanceCount);
 
         PutPolicy(Permission.Observe);
@@ -238,12 +239,12 @@ public sealed class JobScheduleTests
         Assert.Equal((0, false), (Find().InstanceCount, Find().Followed));
         foreach (JobGroup jobs in (JobGroup[])[_jobs, _jobs.Copy()])
         {
-            Assert.Equal([JobGroup.Job], jobs.Told(session, _jobs.Log.LastIndex - 1)!.JobsLost);
-            Assert.Null(jobs.Told(session, _jobs.Log.LastIndex));
+            Assert.Equal([JobGroup.Job], jobs.Reported(session, _jobs.Log.LastIndex - 1)!.JobsLost);
+            Assert.Null(jobs.Reported(session, _jobs.Log.LastIndex));
         }
         PutPolicy(Permission.Hold);
         Apply(shop, new Command { SessionId = session, PutJob = new PutJob { Name = JobGroup.Job, Schedule = "A", AsOfUnixMs = 1 } });
-        Assert.Equal((1, 0), (Find().InstanceCount, _jobs.Told(session, 0)!.JobsLost.Count));
+        Assert.Equal((1, 0), (Find().InstanceCount, _jobs.Reported(session, 0)!.JobsLost.Count));
         Assert.Equal(
             [("shop", "schedule-job", JobGroup.Job, version), ("operator", "pause-job", JobGroup.Job, 0L)],
             _jobs.Log.State.Audit.Entries.Select(entry => (entry.Caller, entry.Change.Action, entry.Change.Name, entry.Change.NewVersion))
@@ -282,12 +283,12 @@ public sealed class JobScheduleTests
         JobInfo info = jobs.Copy().Info()!;
         Assert.Equal(("B", 0, true, null, null), (info.Schedule, info.InstanceCount, info.Followed, info.Run, info.Pending));
         Assert.Equal(RunOutcome.Lost, Assert.Single(info.Runs).Outcome);
-        Group.IsRefused(jobs.Put(jobs.Create(), "A"), ErrorCode.ScheduleReplaced);
+        Group.IsRejected(jobs.Put(jobs.Create(), "A"), ErrorCode.ScheduleReplaced);
         Assert.False(jobs.Log.State.HasSession(old));
 
         long back = jobs.Follow("B");
         jobs.Log.Advance(10 * Group.Second);
-        Group.IsRefused(jobs.Start(back, 8_999_999), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(jobs.Start(back, 8_999_999), ErrorCode.RunAlreadyStarted);
         jobs.Run(back, 9_000_001);
     }
 }

@@ -59,7 +59,7 @@ public sealed class KeptLockTests
         Assert.Empty(_group.Effects.WaitsEnded);
         _group.Advance(3 * Group.Second / 2);
         _group.WaitEnded(tried, Outcome.NotAcquired, error: ErrorCode.LockNotAcquired);
-        Group.IsRefused(_group.Acquire(_b, "x", wait: 0), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "x", wait: 0), ErrorCode.LockNotAcquired);
     }
 
     [Fact]

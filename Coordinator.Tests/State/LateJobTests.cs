@@ -9,7 +9,7 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class LateJobTests
 {
-    private const long Patience = LateJobs.PatienceMs;
+    private const long WaitTimeout = LateJobs.TimeoutMs;
 
     private readonly JobGroup _jobs = new();
 
@@ -22,7 +22,7 @@ public sealed class LateJobTests
     {
         long session = _jobs.Create();
         _jobs.Put(session, once: once);
-        _jobs.NowMs += 1 + Patience;
+        _jobs.NowMs += 1 + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
@@ -64,7 +64,7 @@ public sealed class LateJobTests
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
         _jobs.End(session, RunOutcome.Failed, retryAfter: DelayMs * 1000);
-        _jobs.NowMs += DelayMs + Patience;
+        _jobs.NowMs += DelayMs + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
@@ -97,7 +97,7 @@ public sealed class LateJobTests
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
         _jobs.Put(session);
-        _jobs.NowMs += 1 + Patience;
+        _jobs.NowMs += 1 + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
@@ -105,7 +105,7 @@ public sealed class LateJobTests
         // After the long run ends, the job is no longer late, because runs that were due in the meantime can be
         // skipped.
         _jobs.End(session, RunOutcome.Succeeded);
-        _jobs.NowMs += Patience * 2;
+        _jobs.NowMs += WaitTimeout * 2;
         Assert.Equal(0, Late);
     }
 

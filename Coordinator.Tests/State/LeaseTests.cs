@@ -16,7 +16,7 @@ public sealed class LeaseTests
         Assert.Equal((Outcome.Granted, _group.LastIndex, 10 * Group.Second), (lease.Outcome, lease.Token, lease.TtlUs));
         LockHolder holder = Assert.Single(_group.Info(HoldingKind.Lease, "l")!.Holders);
         Assert.Equal((0L, "job-7", 10 * Group.Second), (holder.SessionId, holder.Label, holder.RemainingUs));
-        Group.IsRefused(Acquire("l", "job-7"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(Acquire("l", "job-7"), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class LeaseTests
         Assert.Equal(
             [new HoldingEnded(HoldingKind.Lease, "l", id, 0, 0, id, HoldingEndReason.LeaseExpired)],
             _group.Effects.HoldingsEnded);
-        Group.IsRefused(Renew("l", id), ErrorCode.LeaseNotFound);
+        Group.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
     }
 
     [Fact]
@@ -44,8 +44,8 @@ public sealed class LeaseTests
         long next = Acquire("l", "job").Result.Token;
 
         Assert.True(next > id);
-        Group.IsRefused(Release("l", id), ErrorCode.LeaseNotFound);
-        Group.IsRefused(Renew("l", id), ErrorCode.LeaseNotFound);
+        Group.IsRejected(Release("l", id), ErrorCode.LeaseNotFound);
+        Group.IsRejected(Renew("l", id), ErrorCode.LeaseNotFound);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class LeaseTests
         CommandResult again = Acquire(copy, "l", "job", nonce, stamp: 6 * Group.Second).Result;
         Assert.Equal((Outcome.Granted, id), (again.Outcome, again.Token));
         Assert.Equal(16 * Group.Second, copy.State.NextDueUs);
-        Group.IsRefused(Acquire(copy, "other", "job", nonce), ErrorCode.RequestMismatch);
+        Group.IsRejected(Acquire(copy, "other", "job", nonce), ErrorCode.RequestMismatch);
 
         copy.Advance(16 * Group.Second);
         Assert.Equal(copy.LastIndex + 1, Acquire(copy, "l", "job", nonce).Result.Token);
@@ -71,7 +71,7 @@ public sealed class LeaseTests
         long first = Acquire(group, "a", "job").Result.Token;
         Acquire(group, "b", "job");
 
-        Group.IsRefused(Acquire(group, "c", "job"), ErrorCode.TooManyLeases);
+        Group.IsRejected(Acquire(group, "c", "job"), ErrorCode.TooManyLeases);
 
         group.Apply(new Command { ReleaseLease = new ReleaseLease { Name = "a", LeaseId = first } });
         Assert.Equal(Outcome.Granted, Acquire(group, "c", "job").Result.Outcome);
@@ -85,7 +85,7 @@ public sealed class LeaseTests
             AcquireLease = new AcquireLease { Name = "l", TtlUs = Group.Second, LockDelayUs = 3 * Group.Second },
         });
         _group.Advance(Group.Second);
-        Group.IsRefused(Acquire("l", "next"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(Acquire("l", "next"), ErrorCode.LockNotAcquired);
 
         _group.Advance(4 * Group.Second);
         Assert.Equal(Outcome.Granted, Acquire("l", "next").Result.Outcome);

@@ -25,10 +25,10 @@ public sealed class LeastHoldTests
     {
         _group.Acquire(_a, AtLeast("job"), stamp: Group.Second);
         _group.Release(_a, "job", stamp: 2 * Group.Second);
-        Group.IsRefused(_group.Release(_a, "job"), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, "job"), ErrorCode.LockNotHeld);
         Assert.Equal(9 * Group.Second, _group.Lock("job")!.DelayUs);
-        Group.IsRefused(_group.Acquire(_b, "job"), ErrorCode.LockNotAcquired);
-        Group.IsRefused(_group.Acquire(_a, "job"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "job"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_a, "job"), ErrorCode.LockNotAcquired);
         _group.Acquire(_b, "job", Group.Unbounded);
         long wait = _group.LastIndex;
         Group copy = _group.Copy();
@@ -57,7 +57,7 @@ public sealed class LeastHoldTests
 
         string[] names = ["brief", "ended", "expired"];
         foreach (string name in names)
-            Group.IsRefused(_group.Acquire(next, name), ErrorCode.LockNotAcquired);
+            Group.IsRejected(_group.Acquire(next, name), ErrorCode.LockNotAcquired);
         _group.Advance(Least);
         foreach (string name in names)
             Group.IsGranted(_group.Acquire(next, name), _group.LastIndex);
@@ -79,14 +79,14 @@ public sealed class LeastHoldTests
             _group.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = "job" } });
         }
         AcquireLock read = new() { Name = "job", Shared = true };
-        Group.IsRefused(_group.Acquire(_b, read), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, read), ErrorCode.LockNotAcquired);
         Group copy = _group.Copy();
         Group forced = _group.Copy();
 
         foreach (Group group in (Group[])[_group, copy])
         {
             group.Advance(Least - 1);
-            Group.IsRefused(group.Acquire(_b, read), ErrorCode.LockNotAcquired);
+            Group.IsRejected(group.Acquire(_b, read), ErrorCode.LockNotAcquired);
             group.Advance(Least);
             Assert.Equal(Outcome.Granted, group.Acquire(_b, read).Result.Outcome);
         }
@@ -121,11 +121,11 @@ public sealed class LeastHoldTests
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
         Group.IsGranted(_group.Acquire(_b, AtLeast("job")), _group.LastIndex);
         _group.Release(_b, "job");
-        Group.IsRefused(_group.Apply(new Command { ForceRelease = new ForceRelease { Name = "job", Token = 7 } }), ErrorCode.LockNotFound);
+        Group.IsRejected(_group.Apply(new Command { ForceRelease = new ForceRelease { Name = "job", Token = 7 } }), ErrorCode.LockNotFound);
 
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
 
-        Group.IsRefused(Force("job"), ErrorCode.LockNotFound);
+        Group.IsRejected(Force("job"), ErrorCode.LockNotFound);
         Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
         Group.IsGranted(_group.Acquire(_a, "job"), _group.LastIndex);
     }
@@ -138,14 +138,14 @@ public sealed class LeastHoldTests
         _group.Acquire(_a, both);
         _group.Release(_a, "a");
         _group.Release(_a, "b");
-        Group.IsRefused(_group.Acquire(_b, "a"), ErrorCode.LockNotAcquired);
-        Group.IsRefused(_group.Acquire(_b, "b"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "a"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "b"), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
     public void The_number_of_released_locks_that_are_blocked_by_a_minimum_hold_time_is_limited()
     {
-        for (int i = 0; i < HoldingTable.KeptOutMax; i++)
+        for (int i = 0; i < HoldingTable.MaxKeptOut; i++)
         {
             _group.Acquire(_a, AtLeast($"{i}"));
             _group.Release(_a, $"{i}");
@@ -153,8 +153,8 @@ public sealed class LeastHoldTests
 
         foreach (Group group in (Group[])[_group, _group.Copy()])
         {
-            Group.IsRefused(group.Acquire(_b, AtLeast("one more")), ErrorCode.ConfigurationFull);
-            Group.IsRefused(group.Acquire(_b, AtLeast("0")), ErrorCode.LockNotAcquired);
+            Group.IsRejected(group.Acquire(_b, AtLeast("one more")), ErrorCode.ConfigurationFull);
+            Group.IsRejected(group.Acquire(_b, AtLeast("0")), ErrorCode.LockNotAcquired);
             Group.IsGranted(group.Acquire(_b, "plain"), group.LastIndex);
             group.Advance(Least);
             Group.IsGranted(group.Acquire(_b, AtLeast("one more")), group.LastIndex);
@@ -168,7 +168,7 @@ public sealed class LeastHoldTests
         Assert.Equal(FeatureLevels.LeastHolds, FeatureLevels.Required(acquire));
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
-        Group.IsRefused(group.Acquire(group.Create(), AtLeast("job")), ErrorCode.InvalidRequest);
+        Group.IsRejected(group.Acquire(group.Create(), AtLeast("job")), ErrorCode.InvalidRequest);
     }
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class LimitTests
         long[] sessions = [group.Create(), group.Create(), group.Create()];
         var create = new Command { CreateSession = new CreateSession { TtlUs = Group.Second } };
 
-        Group.IsRefused(group.Apply(create), ErrorCode.TooManySessions);
+        Group.IsRejected(group.Apply(create), ErrorCode.TooManySessions);
         Assert.Equal(3, group.State.SessionCount);
 
         group.End(sessions[0]);
@@ -29,7 +29,7 @@ public sealed class LimitTests
         group.Acquire(group.Create(), "x", Group.Unbounded);
         group.Acquire(group.Create(), "x", Group.Unbounded);
 
-        Group.IsRefused(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
+        Group.IsRejected(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
         Assert.Equal(2, group.Lock("x")!.Waiters.Count);
     }
 
@@ -44,12 +44,12 @@ public sealed class LimitTests
         group.Acquire(a, "z");
         group.Acquire(a, "x", Group.Unbounded);
 
-        Group.IsRefused(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
         Assert.Null(group.Lock("w"));
 
         group.Release(b, "x");
         Assert.Equal(a, group.HolderOf("x"));
-        Group.IsRefused(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
 
         group.Release(a, "y");
         Group.IsGranted(group.Acquire(a, "w"), group.LastIndex);
@@ -63,10 +63,10 @@ public sealed class LimitTests
         group.Put("k", "1", a, request: 1);
         group.Put("k", "2", a, request: 2);
 
-        Group.IsRefused(group.Put("k", "3", a, request: 3), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Put("k", "3", a, request: 3), ErrorCode.TooManyOpenRequests);
         Assert.Equal(2, group.State.Revision);
 
-        Assert.Equal(3, group.Put("k", "3", a, request: 3, answered: 2).Result.Revision);
+        Assert.Equal(3, group.Put("k", "3", a, request: 3, responded: 2).Result.Revision);
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class LimitTests
         group.Acquire(a, "x", Group.Unbounded, request: 2);
 
         Group.IsCancelled(group.Cancel(a, target: 2, request: 3));
-        Group.IsRefused(group.Cancel(a, target: 9, request: 4), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Cancel(a, target: 9, request: 4), ErrorCode.TooManyOpenRequests);
         Assert.Equal(Outcome.Done, group.End(a, request: 5).Result.Outcome);
     }
 
@@ -99,11 +99,11 @@ public sealed class LimitTests
 
         Assert.Equal(last, group.Copy().Release(a, "y", request: 7));
         Assert.Equal(group.Snapshot(), group.Copy().Snapshot());
-        Group.IsRefused(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
         // Releases and downgrades of locks that the session does not hold are still rejected. Otherwise, the table of
         // stored results could grow without bound.
-        Group.IsRefused(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
-        Group.IsRefused(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
     }
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class LimitTests
     {
         var group = new Group(CoordinationState.Create(
             new StateSettings { OpenRequestsPerSession = 2 }, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
-        Group.IsRefused(group.Release(HoldAndFillTable(group, "x"), "x", request: 3), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Release(HoldAndFillTable(group, "x"), "x", request: 3), ErrorCode.TooManyOpenRequests);
     }
 
     private static long HoldAndFillTable(Group group, params string[] names)
@@ -137,7 +137,7 @@ public sealed class LimitTests
         group.Acquire(a, again);
         Assert.Equal(3, group.Acquire(a, again).Result.Holds);
 
-        Group.IsRefused(group.Acquire(a, again), ErrorCode.TooManyReentries);
+        Group.IsRejected(group.Acquire(a, again), ErrorCode.TooManyReentries);
         Assert.Equal(2, group.Release(a, "x").Result.Holds);
     }
 
@@ -177,16 +177,16 @@ public sealed class LimitTests
         group.Acquire(holder, "x");
         for (int i = 0; i < 1024; i++)
             Group.IsQueued(group.Acquire(group.Create(), "x", Group.Unbounded), group.LastIndex);
-        Group.IsRefused(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
+        Group.IsRejected(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
 
         for (int i = 1; i < 1024; i++)
             Assert.Equal(Outcome.Granted, group.Acquire(holder, $"h/{i}").Result.Outcome);
-        Group.IsRefused(group.Acquire(holder, "h/1024"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(holder, "h/1024"), ErrorCode.TooManyHoldings);
 
         long asker = group.Create();
         for (int i = 1; i <= 1024; i++)
             Assert.Equal(Outcome.Done, group.Put("k", "v", asker, request: i).Result.Outcome);
-        Group.IsRefused(group.Put("k", "v", asker, request: 1025), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Put("k", "v", asker, request: 1025), ErrorCode.TooManyOpenRequests);
 
         var copy = group.Copy();
         Assert.Equal(group.Snapshot(), copy.Snapshot());

@@ -34,7 +34,7 @@ public sealed class LockTests
 
         ApplyResult result = _group.Acquire(_b, "x", wait: 0);
 
-        Group.IsRefused(result, ErrorCode.LockNotAcquired);
+        Group.IsRejected(result, ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.NotAcquired, result.Result.Outcome);
         Assert.Empty(_group.Lock("x")!.Waiters);
     }
@@ -105,7 +105,7 @@ public sealed class LockTests
 
         ApplyResult again = _group.Acquire(_a, "x", Group.Unbounded);
 
-        Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(token, again.Result.Token);
     }
 
@@ -117,7 +117,7 @@ public sealed class LockTests
 
         ApplyResult again = _group.Acquire(_b, "x", Group.Unbounded, request: 2);
 
-        Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(0, again.Result.Token);
         Assert.Contains("already waiting", again.Message, StringComparison.Ordinal);
         Assert.Single(_group.Lock("x")!.Waiters);
@@ -130,7 +130,7 @@ public sealed class LockTests
     {
         _group.Acquire(_a, "x");
 
-        Group.IsRefused(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -140,7 +140,7 @@ public sealed class LockTests
         long token = _group.Acquire(_a, "x").Result.Token;
         _group.Acquire(_b, "x", Group.Unbounded);
 
-        Group.IsRefused(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -151,7 +151,7 @@ public sealed class LockTests
         _group.Release(_a, "x");
         _group.Acquire(_a, "x");
 
-        Group.IsRefused(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -239,7 +239,7 @@ public sealed class LockTests
 
         ApplyResult tried = _group.Acquire(_c, "x", wait: 0, stamp: 1 * Group.Second);
 
-        Group.IsRefused(tried, ErrorCode.LockNotAcquired);
+        Group.IsRejected(tried, ErrorCode.LockNotAcquired);
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
     }
 
@@ -257,7 +257,8 @@ public sealed class LockTests
     public void One_log_entry_grants_a_lock_at_most_once()
     {
         // The timestamp expires the holder, and the command cancels the first waiter and releases any grant. If the
-        // queue were served between those steps, b and then c would be granted the lock with the same token (safety rule 18).
+        // queue were served between those steps, b and then c would be granted the lock with the same token (safety
+        // rule 18).
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);

@@ -36,7 +36,7 @@ internal sealed class NaiveConfig(StateSettings settings)
         _ => RollBack(command.RollBackConfig, logTime),
     };
 
-    public void TellTime(long unixMs)
+    public void ReportTime(long unixMs)
     {
         if (unixMs > UnixMs || (unixMs > 0 && unixMs < UnixMs - 10_000))
             UnixMs = unixMs;
@@ -77,10 +77,10 @@ internal sealed class NaiveConfig(StateSettings settings)
         SortedDictionary<string, ModelRecord> map = Present();
         ModelRecord? before = map.GetValueOrDefault(put.Key);
         if (!Expected(before, put.HasExpectedVersion, put.ExpectedVersion, put.HasExpectedModifyRevision, put.ExpectedModifyRevision))
-            return Answer.Refused(ErrorCode.ConditionFailed);
+            return Answer.Rejected(ErrorCode.ConditionFailed);
         Write(map, put, session);
         if (TooMany(map, put, before, session))
-            return Answer.Refused(ErrorCode.TooManyBoundKeys);
+            return Answer.Rejected(ErrorCode.TooManyBoundKeys);
         Commit(map, logTime);
         return new Answer(ErrorCode.Ok, Outcome.Done, Revision: Revision, Version: map[put.Key].Version);
     }
@@ -90,9 +90,9 @@ internal sealed class NaiveConfig(StateSettings settings)
         SortedDictionary<string, ModelRecord> map = Present();
         ModelRecord? before = map.GetValueOrDefault(delete.Key);
         if (!Expected(before, delete.HasExpectedVersion, delete.ExpectedVersion, delete.HasExpectedModifyRevision, delete.ExpectedModifyRevision))
-            return Answer.Refused(ErrorCode.ConditionFailed);
+            return Answer.Rejected(ErrorCode.ConditionFailed);
         if (!map.Remove(delete.Key))
-            return Answer.Refused(ErrorCode.KeyNotFound);
+            return Answer.Rejected(ErrorCode.KeyNotFound);
         Commit(map, logTime);
         return new Answer(ErrorCode.Ok, Outcome.Done, Revision: Revision);
     }
@@ -110,7 +110,7 @@ internal sealed class NaiveConfig(StateSettings settings)
                 ModelRecord? before = map.GetValueOrDefault(put.Key);
                 Write(map, put, session);
                 if (Difference(At(Revision), map) <= settings.KeysPerRevision && TooMany(map, put, before, session))
-                    return Answer.Refused(ErrorCode.TooManyBoundKeys);
+                    return Answer.Rejected(ErrorCode.TooManyBoundKeys);
                 result.Version = map[put.Key].Version;
             }
             else if (operation.Delete is { } delete)
@@ -129,7 +129,7 @@ internal sealed class NaiveConfig(StateSettings settings)
             }
             results.Add(result);
             if (Difference(At(Revision), map) > settings.KeysPerRevision)
-                return Answer.Refused(ErrorCode.TooManyKeys);
+                return Answer.Rejected(ErrorCode.TooManyKeys);
         }
         Commit(map, logTime);
         Operations.AddRange(results);
@@ -139,9 +139,9 @@ internal sealed class NaiveConfig(StateSettings settings)
     private Answer Compact(long revision)
     {
         if (revision > Revision)
-            return Answer.Refused(ErrorCode.RevisionInFuture);
+            return Answer.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= Compacted)
-            return Answer.Refused(ErrorCode.Compacted);
+            return Answer.Rejected(ErrorCode.Compacted);
         Compacted = revision;
         return new Answer(ErrorCode.Ok, Outcome.Done, Revision: Revision);
     }
@@ -149,9 +149,9 @@ internal sealed class NaiveConfig(StateSettings settings)
     private Answer RollBack(RollBackConfig rollBack, long logTime)
     {
         if (rollBack.Revision > Revision)
-            return Answer.Refused(ErrorCode.RevisionInFuture);
+            return Answer.Rejected(ErrorCode.RevisionInFuture);
         if (rollBack.Revision < Compacted)
-            return Answer.Refused(ErrorCode.Compacted);
+            return Answer.Rejected(ErrorCode.Compacted);
         SortedDictionary<string, ModelRecord> map = Present(), then = At(rollBack.Revision);
         foreach (string key in map.Keys.Union(then.Keys).Where(k => k.StartsWith(rollBack.Prefix, StringComparison.Ordinal)).ToArray())
         {
@@ -164,7 +164,7 @@ internal sealed class NaiveConfig(StateSettings settings)
                 Write(map, new PutConfig { Key = key, Value = old.Value, ContentType = old.Type }, 0);
         }
         if (Difference(At(Revision), map) > settings.KeysPerRevision)
-            return Answer.Refused(ErrorCode.TooManyKeys);
+            return Answer.Rejected(ErrorCode.TooManyKeys);
         Commit(map, logTime);
         return new Answer(ErrorCode.Ok, Outcome.Done, Revision: Revision);
     }

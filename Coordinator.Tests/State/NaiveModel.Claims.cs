@@ -89,7 +89,7 @@ internal sealed partial class NaiveModel
         ErrorCode.Ok, Outcome.Granted, claim.Token, Floors: $"{part.Floor}", Holds: part.Holds.Count);
 
     private static Answer AlreadyHeld(ModelClaim claim, HoldingKind kind, string name) =>
-        Answer.Refused(ErrorCode.LockAlreadyHeld) with { Token = claim.Token, Floors = $"{claim.On(kind, name)!.Floor}" };
+        Answer.Rejected(ErrorCode.LockAlreadyHeld) with { Token = claim.Token, Floors = $"{claim.On(kind, name)!.Floor}" };
 
     private void Serve()
     {
@@ -112,7 +112,7 @@ internal sealed partial class NaiveModel
         }
     }
 
-    private void TellElections()
+    private void ReportElections()
     {
         foreach (string name in _electionsChanged)
         {
@@ -128,7 +128,7 @@ internal sealed partial class NaiveModel
     private void End(ModelSession session, bool expired)
     {
         foreach (ModelClaim wait in _claims.Where(c => c.Session == session && c.Waits).ToArray())
-            EndWait(wait, Answer.Refused(ErrorCode.SessionNotFound));
+            EndWait(wait, Answer.Rejected(ErrorCode.SessionNotFound));
         foreach (ModelClaim held in _claims.Where(c => c.Session == session).ToArray())
         {
             if (expired)
@@ -179,7 +179,7 @@ internal sealed partial class NaiveModel
         ModelClaim? upgrade = _claims.Find(
             c => c.Waits && c.IsUpgrade && c.Session == claim.Session && c.Wants(part.Kind, part.Name));
         if (upgrade is not null)
-            EndWait(upgrade, Answer.Refused(ErrorCode.LockNotHeld));
+            EndWait(upgrade, Answer.Rejected(ErrorCode.LockNotHeld));
     }
 
     private void Drop(ModelClaim claim, ModelPart part)
@@ -189,17 +189,17 @@ internal sealed partial class NaiveModel
             _claims.Remove(claim);
     }
 
-    private void EndWait(ModelClaim wait, Answer answer)
+    private void EndWait(ModelClaim wait, Answer response)
     {
         _claims.Remove(wait);
-        Complete(wait, answer);
-        WaitsEnded.Add((wait.Entry, answer));
+        Complete(wait, response);
+        WaitsEnded.Add((wait.Entry, response));
     }
 
-    private static void Complete(ModelClaim claim, Answer answer)
+    private static void Complete(ModelClaim claim, Answer response)
     {
         if (claim.Session!.Requests.TryGetValue(claim.Request, out ModelRequest? request))
-            claim.Session.Requests[claim.Request] = request with { Answer = answer };
+            claim.Session.Requests[claim.Request] = request with { Response = response };
     }
 
     /// <summary>

@@ -78,13 +78,13 @@ internal sealed partial class NaiveModel
         {
             ModelClaim? held = HeldBy(session, acquire.Kind, acquire.Name).FirstOrDefault();
             if (held is null)
-                return Answer.Refused(ErrorCode.LockNotHeld);
+                return Answer.Rejected(ErrorCode.LockNotHeld);
             if (!held.On(acquire.Kind, acquire.Name)!.Shared)
                 return AlreadyHeld(held, acquire.Kind, acquire.Name);
             if (_claims.Any(c => c.Waits && c.IsUpgrade && c.Wants(acquire.Kind, acquire.Name))
                 || Holders(acquire.Kind, acquire.Name).Any(h => h.Part.Upgradeable && h.Claim != held))
             {
-                return Answer.Refused(ErrorCode.UpgradeInProgress);
+                return Answer.Rejected(ErrorCode.UpgradeInProgress);
             }
         }
         foreach (ModelPart part in claim.Parts)
@@ -94,13 +94,13 @@ internal sealed partial class NaiveModel
                 if (HeldBy(session, part.Kind, part.Name).FirstOrDefault() is { } held)
                     return Reenter(held, part, acquire, request);
                 if (_claims.Any(c => c.Waits && c.Session == session && c.Wants(part.Kind, part.Name)))
-                    return Answer.Refused(ErrorCode.LockAlreadyHeld);
+                    return Answer.Rejected(ErrorCode.LockAlreadyHeld);
             }
             if (_claims.Any(c => c.On(part.Kind, part.Name) is { } there && there.Limit != part.Limit))
-                return Answer.Refused(ErrorCode.LimitMismatch);
+                return Answer.Rejected(ErrorCode.LimitMismatch);
         }
         if (!claim.IsUpgrade && _claims.Where(c => c.Session == session).Sum(c => c.Parts.Count) + claim.Parts.Count > settings.HoldingsPerSession)
-            return Answer.Refused(ErrorCode.TooManyHoldings);
+            return Answer.Rejected(ErrorCode.TooManyHoldings);
         if (claim.Parts.All(p => HasRoom(claim, p) && (claim.IsUpgrade || Passes(claim, p))))
         {
             _claims.Add(claim);
@@ -109,12 +109,12 @@ internal sealed partial class NaiveModel
         if (acquire.WaitUs == 0)
             return NotAcquired;
         if (claim.Parts.Any(p => LineOf(p.Kind, p.Name).Length == settings.WaitersPerResource))
-            return Answer.Refused(ErrorCode.TooManyWaiters);
+            return Answer.Rejected(ErrorCode.TooManyWaiters);
         _claims.Add(claim);
         if (!IsDeadlock(claim))
             return new Answer(ErrorCode.Ok, Outcome.Queued);
         _claims.Remove(claim);
-        return Answer.Refused(ErrorCode.DeadlockDetected);
+        return Answer.Rejected(ErrorCode.DeadlockDetected);
     }
 
     private Answer Reenter(ModelClaim held, ModelPart wanted, AcquireLock acquire, long request)
@@ -123,7 +123,7 @@ internal sealed partial class NaiveModel
         if (!acquire.Reentrant || (part.Shared && !wanted.Shared))
             return AlreadyHeld(held, wanted.Kind, wanted.Name);
         if (part.Holds.Count == settings.ReentriesPerHolding)
-            return Answer.Refused(ErrorCode.TooManyReentries);
+            return Answer.Rejected(ErrorCode.TooManyReentries);
         part.Holds.Add(new ModelHold(request, acquire.Shared, IsOwn: false, acquire.OwnEnd ? EndAfter(acquire.MaxHoldUs) : held.OwnEnd));
         held.SetEnd();
         held.LockDelayUs = Math.Max(held.LockDelayUs, acquire.LockDelayUs);
@@ -136,10 +136,10 @@ internal sealed partial class NaiveModel
             .Where(c => release.Token == 0 || release.Token == c.Token || (release.Kind == HoldingKind.Lock && release.Token == c.TokenBefore))
             .Where(c => release.Permits == 0 || release.Permits == c.On(release.Kind, release.Name)!.Permits)];
         if (fitting.Length == 0)
-            return Answer.Refused(ErrorCode.LockNotHeld);
+            return Answer.Rejected(ErrorCode.LockNotHeld);
         ModelClaim? named = release.AcquireRequestId == 0 ? null : Array.Find(fitting, c => c.Request == release.AcquireRequestId);
         if (named is null && fitting.Select(c => c.On(release.Kind, release.Name)!.Permits).Distinct().Count() > 1)
-            return Answer.Refused(ErrorCode.HoldingAmbiguous);
+            return Answer.Rejected(ErrorCode.HoldingAmbiguous);
         ModelClaim held = named ?? fitting[0];
         ModelPart part = held.On(release.Kind, release.Name)!;
         if (held.EndHold(part, part.HoldOf(release.AcquireRequestId), _logTime))
@@ -154,7 +154,7 @@ internal sealed partial class NaiveModel
         ModelClaim? held = HeldBy(session, HoldingKind.Lock, downgrade.Name)
             .FirstOrDefault(c => downgrade.Token == 0 || downgrade.Token == c.Token || downgrade.Token == c.TokenBefore);
         if (held is null)
-            return Answer.Refused(ErrorCode.LockNotHeld);
+            return Answer.Rejected(ErrorCode.LockNotHeld);
         ModelPart part = held.On(HoldingKind.Lock, downgrade.Name)!;
         if (downgrade.AcquireRequestId == 0)
         {
@@ -184,14 +184,16 @@ internal sealed partial class NaiveModel
                 && (c.Waits || c.Parts.Exists(part => part.Own is not null)));
         var cancelled = new Answer(ErrorCode.Ok, Outcome.Cancelled);
         if (claim is null)
-            return byRequest ? CancelEntered(session, cancel) : Answer.Refused(ErrorCode.NotWaiting);
+            return byRequest ? CancelEntered(session, cancel) : Answer.Rejected(ErrorCode.NotWaiting);
         if (claim.Waits)
         {
             EndWait(claim, cancelled);
             return cancelled;
         }
         if (!cancel.ReleaseIfGranted)
-            return session.Requests.TryGetValue(claim.Request, out ModelRequest? then) && then.Answer.Outcome == Outcome.Granted ? then.Answer : Granted(claim);
+            return session.Requests.TryGetValue(claim.Request, out ModelRequest? then) && then.Response.Outcome == Outcome.Granted
+                ? then.Response
+                : Granted(claim);
         cancelled = cancelled with { Token = claim.Token };
         ModelPart first = claim.Parts[0];
         if (claim.IsUpgrade)
@@ -218,7 +220,7 @@ internal sealed partial class NaiveModel
     {
         ModelClaim? upgrade = _claims.Find(c => c.Waits && c.IsUpgrade && c.Session == claim.Session && c.Wants(part.Kind, part.Name));
         if (acquire != 0 && upgrade?.Asked!.UpgradedRequestId == acquire)
-            EndWait(upgrade, Answer.Refused(ErrorCode.LockNotHeld));
+            EndWait(upgrade, Answer.Rejected(ErrorCode.LockNotHeld));
     }
 
     private Answer CancelEntered(ModelSession session, CancelWait cancel)
@@ -235,7 +237,7 @@ internal sealed partial class NaiveModel
                 EndUpgradeOf(claim, part, cancel.RequestId);
             var cancelled = new Answer(ErrorCode.Ok, Outcome.Cancelled, claim.Token, Holds: part.Holds.Count);
             if (session.Requests.TryGetValue(cancel.RequestId, out ModelRequest? known))
-                session.Requests[cancel.RequestId] = known with { Answer = cancelled };
+                session.Requests[cancel.RequestId] = known with { Response = cancelled };
             return cancelled;
         }
         return CancelNothing(session, cancel.RequestId);
@@ -256,7 +258,7 @@ internal sealed partial class NaiveModel
             Forced.Add((0, force.Reason));
             return new Answer(ErrorCode.Ok, Outcome.Done);
         }
-        return held.Length == 0 ? Answer.Refused(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
+        return held.Length == 0 ? Answer.Rejected(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
     }
 
     private Answer SetLimit(SetSemaphoreLimit change)
@@ -267,9 +269,9 @@ internal sealed partial class NaiveModel
         foreach (ModelClaim wait in LineOf(HoldingKind.Semaphore, change.Name))
         {
             if (wait.On(HoldingKind.Semaphore, change.Name)!.Permits > change.Limit)
-                EndWait(wait, Answer.Refused(ErrorCode.LimitMismatch));
+                EndWait(wait, Answer.Rejected(ErrorCode.LimitMismatch));
         }
-        return all.Length == 0 ? Answer.Refused(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
+        return all.Length == 0 ? Answer.Rejected(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
     }
 
     private Answer RequestRelease(RequestRelease request)
@@ -280,13 +282,13 @@ internal sealed partial class NaiveModel
             ReleasesRequested.Add(new ReleaseRequested(
                 request.Kind, request.Name, claim.Session?.Id ?? 0, claim.Token, request.Reason));
         }
-        return held.Length == 0 ? Answer.Refused(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
+        return held.Length == 0 ? Answer.Rejected(ErrorCode.LockNotFound) : new Answer(ErrorCode.Ok, Outcome.Done);
     }
 
     private Answer Proclaim(ModelSession session, Proclaim proclaim)
     {
         if (Leading(session, proclaim.Name, proclaim.Token) is not { } leader)
-            return Answer.Refused(ErrorCode.LockNotHeld);
+            return Answer.Rejected(ErrorCode.LockNotHeld);
         leader.Value = proclaim.Value;
         _electionsChanged.Add(proclaim.Name);
         return new Answer(ErrorCode.Ok, Outcome.Done, leader.Token);
@@ -295,9 +297,9 @@ internal sealed partial class NaiveModel
     private Answer HandOver(ModelSession session, HandOver handOver)
     {
         if (Leading(session, handOver.Name, handOver.Token) is not { } leader)
-            return Answer.Refused(ErrorCode.LockNotHeld);
+            return Answer.Rejected(ErrorCode.LockNotHeld);
         if (Array.Find(LineOf(HoldingKind.Election, handOver.Name), c => c.Session!.Id == handOver.ToSessionId) is not { } heir)
-            return Answer.Refused(ErrorCode.CandidateNotFound);
+            return Answer.Rejected(ErrorCode.CandidateNotFound);
         heir.IsHeir = true;
         EndAll(leader);
         return new Answer(ErrorCode.Ok, Outcome.Released, leader.Token);
@@ -308,7 +310,7 @@ internal sealed partial class NaiveModel
         if (!acquire.Nonce.IsEmpty && _claims.Find(c => c.Lease?.Nonce.Equals(acquire.Nonce) == true) is { } live)
         {
             if (live.Lease!.Name != acquire.Name || live.Lease.Owner != acquire.Owner)
-                return Answer.Refused(ErrorCode.RequestMismatch);
+                return Answer.Rejected(ErrorCode.RequestMismatch);
             live.Due = _logTime + live.Lease.TtlUs;
             return Granted(live);
         }
@@ -317,7 +319,7 @@ internal sealed partial class NaiveModel
         if (!HasRoom(claim, claim.Parts[0]))
             return NotAcquired;
         if (_claims.Count(c => c.Lease is not null) == settings.LeasesMax)
-            return Answer.Refused(ErrorCode.TooManyLeases);
+            return Answer.Rejected(ErrorCode.TooManyLeases);
         _claims.Add(claim);
         return Grant(claim);
     }
@@ -325,7 +327,7 @@ internal sealed partial class NaiveModel
     private Answer RenewLease(RenewLease renew)
     {
         if (FindLease(renew.Name, renew.LeaseId) is not { } lease)
-            return Answer.Refused(ErrorCode.LeaseNotFound);
+            return Answer.Rejected(ErrorCode.LeaseNotFound);
         lease.Due = _logTime + lease.Lease!.TtlUs;
         return new Answer(ErrorCode.Ok, Outcome.Done, lease.Token, Floors: $"{lease.Token}");
     }
@@ -333,7 +335,7 @@ internal sealed partial class NaiveModel
     private Answer ReleaseLease(ReleaseLease release)
     {
         if (FindLease(release.Name, release.LeaseId) is not { } lease)
-            return Answer.Refused(ErrorCode.LeaseNotFound);
+            return Answer.Rejected(ErrorCode.LeaseNotFound);
         EndAll(lease);
         return new Answer(ErrorCode.Ok, Outcome.Released, lease.Token);
     }

@@ -24,7 +24,7 @@ internal readonly record struct Answer(
         string.Join(' ', result.AlsoFloors.Prepend(result.Floor)),
         result.Holds);
 
-    public static Answer Refused(ErrorCode error) => new(error, Outcome.None);
+    public static Answer Rejected(ErrorCode error) => new(error, Outcome.None);
 }
 
 /// <summary>
@@ -53,22 +53,22 @@ internal sealed partial class NaiveModel(StateSettings settings)
         ClearHoldingEffects();
         _previousLogTime = _logTime;
         _logTime = Math.Max(_logTime, stamp);
-        Config.TellTime(command.UnixMs);
+        Config.ReportTime(command.UnixMs);
         if (stamp != 0)
             EndDue();
-        Answer answer = Execute(command);
+        Answer response = Execute(command);
         Serve();
         Config.Tidy(_logTime);
-        TellElections();
+        ReportElections();
         int ended = WaitsEnded.FindIndex(wait => wait.Entry == index);
         if (ended >= 0)
             return WaitsEnded[ended].Answer;
         bool isWaiting = command.AcquireLock is { } acquire && _claims.Exists(c => c.Waits && c.Session?.Id == command.SessionId
             && c.Request == command.RequestId && c.Asked!.Kind == acquire.Kind && c.Asked.Name == acquire.Name);
-        if (answer.Error == ErrorCode.RequestIdStale && isWaiting)
+        if (response.Error == ErrorCode.RequestIdStale && isWaiting)
             return new Answer(ErrorCode.Ok, Outcome.Queued);
         ModelRequest? now = _sessions.Find(s => s.Id == command.SessionId)?.Requests.GetValueOrDefault(command.RequestId);
-        return answer.Outcome == Outcome.Queued && now is not null ? now.Answer : answer;
+        return response.Outcome == Outcome.Queued && now is not null ? now.Response : response;
     }
 
     private void EndDue()
@@ -92,8 +92,8 @@ internal sealed partial class NaiveModel(StateSettings settings)
 
     private Answer Execute(Command command)
     {
-        if (CommandRules.Check(command) is { } refusal)
-            return Answer.Refused(refusal.Code);
+        if (CommandRules.Check(command) is { } rejection)
+            return Answer.Rejected(rejection.Code);
         if (command.CreateSession is { } create)
             return Create(create);
         if (command.KeepAlive is { } keepAlive)
@@ -104,28 +104,28 @@ internal sealed partial class NaiveModel(StateSettings settings)
         }
         if (command.AdvanceTime is not null)
             return new Answer(ErrorCode.Ok, Outcome.None);
-        if (command.SessionId == 0 && HoldingOutsideSession(command) is { } answer)
-            return answer;
+        if (command.SessionId == 0 && HoldingOutsideSession(command) is { } response)
+            return response;
         if (command.SessionId == 0)
             return Config.Execute(command, 0, _logTime);
         ModelSession? session = _sessions.Find(s => s.Id == command.SessionId);
-        return session is null ? Answer.Refused(ErrorCode.SessionNotFound) : Once(session, command);
+        return session is null ? Answer.Rejected(ErrorCode.SessionNotFound) : Once(session, command);
     }
 
     private Answer Once(ModelSession session, Command command)
     {
         session.AnsweredBelow = Math.Max(session.AnsweredBelow, command.AnsweredBelow);
-        foreach (long answered in session.Requests.Keys.Where(id => id < session.AnsweredBelow).ToArray())
-            session.Requests.Remove(answered);
+        foreach (long responded in session.Requests.Keys.Where(id => id < session.AnsweredBelow).ToArray())
+            session.Requests.Remove(responded);
         if (command.RequestId == 0)
             return InSession(session, command);
         if (command.RequestId < session.AnsweredBelow)
-            return Answer.Refused(ErrorCode.RequestIdStale);
+            return Answer.Rejected(ErrorCode.RequestIdStale);
         string what = What(command);
         if (session.Requests.TryGetValue(command.RequestId, out ModelRequest? known))
         {
             bool same = known.What == what || (known.What == "acquire *" && command.AcquireLock is not null);
-            return same ? known.Answer : Answer.Refused(ErrorCode.RequestMismatch);
+            return same ? known.Response : Answer.Rejected(ErrorCode.RequestMismatch);
         }
         bool kept = command.CancelWait is null && command.EndSession is null;
         bool givesBack = GivesBack(what);
@@ -133,13 +133,13 @@ internal sealed partial class NaiveModel(StateSettings settings)
         // If the session has reached its limit of open requests, allow only requests that actually release or downgrade
         // a lock.
         if (isFull && (!givesBack || (command.DowngradeLock is { } downgrade && !EndsExclusive(session, downgrade))))
-            return Answer.Refused(ErrorCode.TooManyOpenRequests);
-        Answer answer = InSession(session, command);
-        if (isFull && answer.Error != ErrorCode.Ok)
-            return Answer.Refused(ErrorCode.TooManyOpenRequests);
+            return Answer.Rejected(ErrorCode.TooManyOpenRequests);
+        Answer response = InSession(session, command);
+        if (isFull && response.Error != ErrorCode.Ok)
+            return Answer.Rejected(ErrorCode.TooManyOpenRequests);
         if (kept)
-            session.Requests.Add(command.RequestId, new ModelRequest(what, answer));
-        return answer;
+            session.Requests.Add(command.RequestId, new ModelRequest(what, response));
+        return response;
     }
 
     private static bool GivesBack(string what) =>
@@ -172,7 +172,7 @@ internal sealed partial class NaiveModel(StateSettings settings)
         else
         {
             if (_sessions.Count == settings.SessionsMax)
-                return Answer.Refused(ErrorCode.TooManySessions);
+                return Answer.Rejected(ErrorCode.TooManySessions);
             session = new ModelSession(_index, create.TtlUs, nonce) { Due = _logTime + create.TtlUs };
             _sessions.Add(session);
         }
@@ -182,15 +182,15 @@ internal sealed partial class NaiveModel(StateSettings settings)
     private Answer CancelNothing(ModelSession session, long request)
     {
         if (request < session.AnsweredBelow)
-            return Answer.Refused(ErrorCode.NotWaiting);
+            return Answer.Rejected(ErrorCode.NotWaiting);
         if (session.Requests.TryGetValue(request, out ModelRequest? known))
         {
             if (!known.What.StartsWith("acquire", StringComparison.Ordinal))
-                return Answer.Refused(ErrorCode.RequestMismatch);
-            return known.Answer.Outcome == Outcome.Cancelled ? known.Answer : Answer.Refused(ErrorCode.NotWaiting);
+                return Answer.Rejected(ErrorCode.RequestMismatch);
+            return known.Response.Outcome == Outcome.Cancelled ? known.Response : Answer.Rejected(ErrorCode.NotWaiting);
         }
         if (session.Requests.Values.Count(taken => !GivesBack(taken.What)) >= settings.OpenRequestsPerSession)
-            return Answer.Refused(ErrorCode.TooManyOpenRequests);
+            return Answer.Rejected(ErrorCode.TooManyOpenRequests);
         var cancelled = new Answer(ErrorCode.Ok, Outcome.Cancelled);
         session.Requests.Add(request, new ModelRequest("acquire *", cancelled));
         return cancelled;
@@ -225,5 +225,5 @@ internal sealed partial class NaiveModel(StateSettings settings)
         public Dictionary<long, ModelRequest> Requests { get; } = [];
     }
 
-    private sealed record ModelRequest(string What, Answer Answer);
+    private sealed record ModelRequest(string What, Answer Response);
 }

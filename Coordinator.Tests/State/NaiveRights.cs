@@ -6,7 +6,7 @@ namespace Coordinator.Tests.State;
 /// <summary>
 /// A line-by-line reference implementation of the permissions that docs/access.md specifies for each request.
 /// </summary>
-internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
+internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
 {
     private readonly PlainPolicy _policy = new(asked);
 
@@ -17,7 +17,7 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
             return ErrorCode.SessionNotFound;
         if (!May(who, command))
             return Denied(who);
-        bool isOthersLease = command is { RenewLease: not null } or { ReleaseLease: not null } && !_policy.IsOwn(AccessThings.Operator, who);
+        bool isOthersLease = command is { RenewLease: not null } or { ReleaseLease: not null } && !_policy.IsOwn(AccessFixture.Operator, who);
         return isOthersLease ? ErrorCode.LeaseNotFound : ErrorCode.Ok;
     }
 

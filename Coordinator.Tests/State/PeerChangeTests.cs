@@ -61,8 +61,8 @@ public sealed class PeerChangeTests
         _group.ChangePeers(Group.Remove(9));
 
         Assert.Equal(new PeerId(10), Now.NextPeerId);
-        Group.IsRefused(_group.ChangePeers(Group.Add(9)), ErrorCode.PeerChangeRefused);
-        Group.IsRefused(_group.ChangePeers(Group.Add(4)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(9)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(4)), ErrorCode.PeerChangeRefused);
         Assert.False(_group.Effects.PeersChanged);
     }
 
@@ -71,7 +71,7 @@ public sealed class PeerChangeTests
     {
         _group.ChangePeers(Group.Add(4));
 
-        Group.IsRefused(_group.ChangePeers(Group.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
     }
 
     [Theory]
@@ -104,24 +104,24 @@ public sealed class PeerChangeTests
     {
         _group.ChangePeers(Group.Add(4, voter: true), Group.Remove(1));
 
-        Group.IsRefused(_group.ChangePeers(Group.Add(5)), ErrorCode.PeerChangeInProgress);
+        Group.IsRejected(_group.ChangePeers(Group.Add(5)), ErrorCode.PeerChangeInProgress);
     }
 
     [Fact]
     public void Removing_all_voters_is_rejected()
     {
-        ApplyResult refused = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
+        ApplyResult rejected = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
 
-        Group.IsRefused(refused, ErrorCode.PeerChangeRefused);
+        Group.IsRejected(rejected, ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 
     [Fact]
     public void Changing_an_unknown_peer_is_rejected()
     {
-        Group.IsRefused(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
-        Group.IsRefused(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
-        Group.IsRefused(_group.ChangePeers(Group.Remove(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Remove(4)), ErrorCode.PeerNotFound);
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class PeerChangeTests
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { Group.Remove(1) } } };
 
-        Group.IsRefused(_group.Apply(command), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.Apply(command), ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 

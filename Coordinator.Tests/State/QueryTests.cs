@@ -83,9 +83,9 @@ public sealed class QueryTests
 
         QueryAnswer AssertFits(Query query)
         {
-            QueryAnswer answer = Ask(query);
-            Assert.InRange(answer.CalculateSize(), 1, ReassemblyLimits.Answers.FrameBytesMax - FrameLimits.EnvelopeBytesMax);
-            return answer;
+            QueryAnswer response = Ask(query);
+            Assert.InRange(response.CalculateSize(), 1, ReassemblyLimits.Answers.FrameBytesMax - FrameLimits.EnvelopeBytesMax);
+            return response;
         }
     }
 
@@ -188,29 +188,29 @@ public sealed class QueryTests
     [Fact]
     public void Query_for_a_missing_or_invalid_target_is_rejected_with_a_specific_error_code()
     {
-        Refused(ErrorCode.LockNotFound, new Query { GetLock = new GetLock { Name = "x" } });
-        Refused(ErrorCode.KeyNotFound, new Query { GetConfig = new GetConfig { Key = "x" } });
-        Refused(ErrorCode.SessionNotFound, new Query { GetSession = new GetSession { SessionId = 9 } });
-        Refused(ErrorCode.InvalidName, new Query { GetLock = new GetLock { Name = "" } });
-        Refused(ErrorCode.InvalidName, new Query { GetConfig = new GetConfig { Key = "a//b" } });
-        Refused(ErrorCode.InvalidName, new Query { ListConfig = new ListConfig { Prefix = "a\n" } });
-        Refused(ErrorCode.InvalidRequest, new Query { ListConfig = new ListConfig { Limit = -1 } });
-        Refused(ErrorCode.InvalidRequest, new Query { ListSessions = new ListSessions { AfterSessionId = -1 } });
-        Refused(ErrorCode.InvalidRequest, new Query());
+        Rejected(ErrorCode.LockNotFound, new Query { GetLock = new GetLock { Name = "x" } });
+        Rejected(ErrorCode.KeyNotFound, new Query { GetConfig = new GetConfig { Key = "x" } });
+        Rejected(ErrorCode.SessionNotFound, new Query { GetSession = new GetSession { SessionId = 9 } });
+        Rejected(ErrorCode.InvalidName, new Query { GetLock = new GetLock { Name = "" } });
+        Rejected(ErrorCode.InvalidName, new Query { GetConfig = new GetConfig { Key = "a//b" } });
+        Rejected(ErrorCode.InvalidName, new Query { ListConfig = new ListConfig { Prefix = "a\n" } });
+        Rejected(ErrorCode.InvalidRequest, new Query { ListConfig = new ListConfig { Limit = -1 } });
+        Rejected(ErrorCode.InvalidRequest, new Query { ListSessions = new ListSessions { AfterSessionId = -1 } });
+        Rejected(ErrorCode.InvalidRequest, new Query());
     }
 
     private QueryAnswer Ask(Query query)
     {
-        QueryAnswer answer = _group.State.Query(query);
-        Assert.Equal((ErrorCode.Ok, ""), (answer.Error, answer.Message));
-        return answer;
+        QueryAnswer response = _group.State.Query(query);
+        Assert.Equal((ErrorCode.Ok, ""), (response.Error, response.Message));
+        return response;
     }
 
-    private void Refused(ErrorCode code, Query query)
+    private void Rejected(ErrorCode code, Query query)
     {
-        QueryAnswer answer = _group.State.Query(query);
-        Assert.Equal(code, answer.Error);
-        Assert.NotEmpty(answer.Message);
-        Assert.NotNull(answer.Position);
+        QueryAnswer response = _group.State.Query(query);
+        Assert.Equal(code, response.Error);
+        Assert.NotEmpty(response.Message);
+        Assert.NotNull(response.Position);
     }
 }

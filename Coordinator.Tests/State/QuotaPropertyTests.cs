@@ -21,19 +21,19 @@ public sealed class QuotaPropertyTests
     [Fact]
     public void Commands_are_rejected_exactly_when_they_would_exceed_a_quota()
     {
-        int refused = Check();
-        Assert.True(refused == 9 || !TestSeeds.AreAll, $"Only {refused} kinds of quota rejected a command.");
+        int rejected = Check();
+        Assert.True(rejected == 9 || !TestSeeds.AreAll, $"Only {rejected} kinds of quota rejected a command.");
     }
 
     /// <summary>Runs the property test and returns the number of quota kinds that rejected a command.</summary>
     internal static int Check()
     {
-        var refused = new HashSet<(QuotaKind, bool)>();
-        TestSeeds.Run(1, Seeds, seed => new Run(seed, refused).Go());
-        return refused.Count;
+        var rejected = new HashSet<(QuotaKind, bool)>();
+        TestSeeds.Run(1, Seeds, seed => new Run(seed, rejected).Go());
+        return rejected.Count;
     }
 
-    private sealed class Run(int seed, HashSet<(QuotaKind, bool)> refused)
+    private sealed class Run(int seed, HashSet<(QuotaKind, bool)> rejected)
     {
         private readonly Random _random = new(seed);
         private readonly QuotaGroup _group = new();
@@ -66,7 +66,7 @@ public sealed class QuotaPropertyTests
             if (result.Error == ErrorCode.QuotaExceeded)
             {
                 Assert.Equal(contents, _group.Log.SnapshotContents());
-                refused.Add((result.Quota.Kind, result.Quota.HasPrefix));
+                rejected.Add((result.Quota.Kind, result.Quota.HasPrefix));
                 WithoutQuotas(copy);
                 Assert.Equal(ErrorCode.Ok, copy.Apply(command).Result.Error);
                 Dictionary<string, string?> writers = new(_writers);

@@ -39,14 +39,15 @@ public sealed class QuotaTests
         _group.Put(Shop, "shop/a");
         Command Put(long request) => new() { SessionId = session, RequestId = request, PutConfig = new PutConfig { Key = "shop/b" } };
 
-        ApplyResult refused = _group.Apply(Shop, Put(1));
+        ApplyResult rejected = _group.Apply(Shop, Put(1));
         _group.Reload();
         _group.Delete(Shop, "shop/a");
         ApplyResult repeated = _group.Apply(Shop, Put(1));
 
-        Assert.Equal((ErrorCode.QuotaExceeded, new ExceededQuota { Kind = QuotaKind.Keys, Limit = 1, Prefix = "shop/" }), (refused.Result.Error, refused.Result.Quota));
-        Assert.Contains("the quota of 1 keys for names that start with \"shop/\".", refused.Message, StringComparison.Ordinal);
-        Assert.Equal(refused, repeated);
+        Assert.Equal((ErrorCode.QuotaExceeded, new ExceededQuota { Kind = QuotaKind.Keys, Limit = 1, Prefix = "shop/" }),
+            (rejected.Result.Error, rejected.Result.Quota));
+        Assert.Contains("the quota of 1 keys for names that start with \"shop/\".", rejected.Message, StringComparison.Ordinal);
+        Assert.Equal(rejected, repeated);
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, Put(2)).Result.Error);
     }
 
@@ -178,9 +179,10 @@ public sealed class QuotaTests
 
         Assert.Equal(ErrorCode.Ok, _group.Put(Shop, "a"));
 
-        QueryAnswer told = _group.State.Query(new Query { Identity = Shop, ListQuotas = new ListQuotas { Own = true } });
-        Assert.False(told.QuotasEnforced);
-        Assert.Equal([new QuotaAmount { Kind = QuotaKind.Keys, Used = 1, Limit = 0 }, new QuotaAmount { Kind = QuotaKind.Bytes, Used = 1 }], Assert.Single(told.Quotas).Amounts);
+        QueryAnswer reported = _group.State.Query(new Query { Identity = Shop, ListQuotas = new ListQuotas { Own = true } });
+        Assert.False(reported.QuotasEnforced);
+        Assert.Equal([new QuotaAmount { Kind = QuotaKind.Keys, Used = 1, Limit = 0 }, new QuotaAmount { Kind = QuotaKind.Bytes, Used = 1 }],
+            Assert.Single(reported.Quotas).Amounts);
     }
 
     [Fact]
@@ -189,18 +191,18 @@ public sealed class QuotaTests
         _group.Set(Prefix("", QuotaKind.Keys, 9), Everybody(QuotaKind.Keys, 5));
         foreach (string name in new[] { "c", "a", "b", "" })
             _group.Put(new Identity { Name = name }, $"key-{name}");
-        List<string> told = [];
+        List<string> reported = [];
         var list = new ListQuotas { Limit = 1 };
         QueryAnswer page;
         do
         {
             page = _group.State.Query(new Query { Identity = Operator, ListQuotas = list });
-            told.AddRange(page.Quotas.Select(use => use.HasPrefix ? "all" : use.Identity));
+            reported.AddRange(page.Quotas.Select(use => use.HasPrefix ? "all" : use.Identity));
             list = new ListQuotas { Limit = 1, AfterIdentity = page.Quotas[^1].Identity };
         }
         while (page.More);
 
-        Assert.Equal(["all", "", "a", "b", "c"], told);
+        Assert.Equal(["all", "", "a", "b", "c"], reported);
         QueryAnswer own = _group.State.Query(new Query { Identity = new Identity { Name = "a" }, ListQuotas = new ListQuotas { Own = true } });
         Assert.Equal([(true, 4L), (false, 1L)], own.Quotas.Select(use => (use.HasPrefix, use.Amounts[0].Used)));
     }

@@ -42,12 +42,12 @@ public sealed class RequestTests
     public void Repeat_of_a_rejected_request_is_rejected_the_same_way_although_the_state_has_changed()
     {
         _group.Acquire(_b, "x");
-        Group.IsRefused(_group.Acquire(_a, "x", request: 1), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_a, "x", request: 1), ErrorCode.LockNotAcquired);
         _group.Release(_b, "x");
 
         ApplyResult again = _group.Acquire(_a, "x", request: 1);
 
-        Group.IsRefused(again, ErrorCode.LockNotAcquired);
+        Group.IsRejected(again, ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.NotAcquired, again.Result.Outcome);
     }
 
@@ -89,32 +89,32 @@ public sealed class RequestTests
         _group.Advance(2 * Group.Second);
         _group.Release(_b, "x");
 
-        Group.IsRefused(_group.Acquire(_a, "x", 1 * Group.Second, request: 1), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_a, "x", 1 * Group.Second, request: 1), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
     public void Request_id_below_AnsweredBelow_is_rejected_and_not_executed()
     {
         _group.Put("k", "1", _a, request: 1);
-        _group.Put("k", "2", _a, request: 2, answered: 2);
+        _group.Put("k", "2", _a, request: 2, responded: 2);
 
-        Group.IsRefused(_group.Put("k", "1", _a, request: 1), ErrorCode.RequestIdStale);
+        Group.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.RequestIdStale);
         Assert.Equal(2, _group.State.Revision);
     }
 
     [Fact]
     public void AnsweredBelow_never_decreases()
     {
-        _group.Put("k", "1", _a, request: 5, answered: 5);
-        _group.Put("k", "2", _a, request: 6, answered: 1);
+        _group.Put("k", "1", _a, request: 5, responded: 5);
+        _group.Put("k", "2", _a, request: 6, responded: 1);
 
-        Group.IsRefused(_group.Put("k", "3", _a, request: 4), ErrorCode.RequestIdStale);
+        Group.IsRejected(_group.Put("k", "3", _a, request: 4), ErrorCode.RequestIdStale);
     }
 
     [Fact]
     public void Request_whose_AnsweredBelow_exceeds_its_own_id_is_stale()
     {
-        Group.IsRefused(_group.Put("k", "1", _a, request: 1, answered: 2), ErrorCode.RequestIdStale);
+        Group.IsRejected(_group.Put("k", "1", _a, request: 1, responded: 2), ErrorCode.RequestIdStale);
         Assert.Equal(0, _group.State.Revision);
     }
 
@@ -135,10 +135,10 @@ public sealed class RequestTests
     {
         _group.Put("k", "1", _a, request: 1);
 
-        Group.IsRefused(_group.Put("l", "1", _a, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRefused(_group.Delete("k", _a, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRefused(_group.Cancel(_a, target: 2, request: 1), ErrorCode.RequestMismatch);
-        Group.IsRefused(_group.End(_a, request: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Put("l", "1", _a, request: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Delete("k", _a, request: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Cancel(_a, target: 2, request: 1), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.End(_a, request: 1), ErrorCode.RequestMismatch);
         Assert.True(_group.State.HasSession(_a));
     }
 
@@ -165,8 +165,8 @@ public sealed class RequestTests
         _group.Put("k", "1", _a, request: 1);
         _group.End(_a);
 
-        Group.IsRefused(_group.Put("k", "1", _a, request: 1), ErrorCode.SessionNotFound);
-        Group.IsRefused(_group.Put("k", "1", _a), ErrorCode.SessionNotFound);
+        Group.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.SessionNotFound);
+        Group.IsRejected(_group.Put("k", "1", _a), ErrorCode.SessionNotFound);
         Assert.Equal(1, _group.State.Revision);
     }
 
@@ -175,11 +175,11 @@ public sealed class RequestTests
     {
         byte[] before = _group.SnapshotContents();
 
-        Group.IsRefused(_group.Acquire(_a, "x//y", request: 1), ErrorCode.InvalidName);
-        Group.IsRefused(_group.Acquire(_a, "x", wait: -2, request: 1), ErrorCode.InvalidWait);
-        Group.IsRefused(_group.Acquire(0, "x"), ErrorCode.InvalidRequest);
-        Group.IsRefused(_group.Apply(new Command()), ErrorCode.InvalidRequest);
-        Group.IsRefused(
+        Group.IsRejected(_group.Acquire(_a, "x//y", request: 1), ErrorCode.InvalidName);
+        Group.IsRejected(_group.Acquire(_a, "x", wait: -2, request: 1), ErrorCode.InvalidWait);
+        Group.IsRejected(_group.Acquire(0, "x"), ErrorCode.InvalidRequest);
+        Group.IsRejected(_group.Apply(new Command()), ErrorCode.InvalidRequest);
+        Group.IsRejected(
             _group.Apply(new Command { CreateSession = new CreateSession { TtlUs = 1 } }), ErrorCode.InvalidTtl);
 
         Assert.Equal(before, _group.SnapshotContents());
@@ -209,7 +209,7 @@ public sealed class RequestTests
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "y", request: 1), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_b, "x", request: 1), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 0), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 1, answered: 2), out _));
+        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 1, responded: 2), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(999, "x", request: 1), out _));
     }
 }

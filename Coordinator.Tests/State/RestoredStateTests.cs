@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests what a restored group keeps, what it discards and when it grants locks again (safety rule 19).</summary>
+/// <summary>
+/// Tests what a restored group keeps, what it discards and when it grants locks again (safety rule 19).
+/// </summary>
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
@@ -23,7 +25,7 @@ public sealed class RestoredStateTests
         Assert.Equal((1, 0, 0, 0, 0), (contents.Keys, contents.Sessions, contents.Holdings, contents.Leases, contents.Waits));
         Assert.Equal((Start, Start, Start), (after.State.AppliedIndex, after.State.Revision, contents.CompactedRevision));
         Assert.Equal(before.State.LogTimeUs, after.State.LogTimeUs);
-        Group.IsRefused(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
+        Group.IsRejected(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
         // The log of forced releases is kept.
         Assert.Single(after.State.Query(new Query { ListForcedReleases = new ListForcedReleases() }).ForcedReleases);
         // The group that the backup was taken from is unchanged.
@@ -39,7 +41,7 @@ public sealed class RestoredStateTests
 
         Assert.Equal(ErrorCode.Compacted, after.State.Query(new Query { GetConfig = new GetConfig { Key = "colour", Revision = seen } }).Error);
         // A watch that resumes from its old position also gets Compacted.
-        Assert.Equal(ErrorCode.Compacted, after.State.ReadEvents("colour", isPrefix: false, seen + 1, bytesMax: 1000).Error);
+        Assert.Equal(ErrorCode.Compacted, after.State.ReadEvents("colour", isPrefix: false, seen + 1, maxBytes: 1000).Error);
         Assert.Equal(Start + 1, after.Put("colour", "red").Result.Revision);
     }
 
@@ -49,11 +51,11 @@ public sealed class RestoredStateTests
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
 
-        Group.IsRefused(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, Group.Shared("lock")), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, Group.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, Group.Shared("lock")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, Group.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
         Assert.Equal(0, group.HolderOf("lock"));
     }
 
@@ -136,8 +138,8 @@ public sealed class RestoredStateTests
     {
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
-        var refused = Assert.Throws<InvalidDataException>(() => group.Copy());
-        Assert.Contains("granted during the grace period", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
+        Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -203,7 +205,7 @@ public sealed class RestoredStateTests
         ConfigChange deletion = after.State.Config.History[^1];
         Assert.Equal(("bound", last + 1, null), (deletion.Key, deletion.Revision, deletion.After));
         Assert.Equal(last + 2, after.Put("colour", "red").Result.Revision);
-        Group.IsRefused(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
     }
 
     private static Group Restore(Group before) => new(RestoredState.Of(
@@ -237,7 +239,7 @@ public sealed class RestoredStateTests
 
     private static string? ValueOf(Group group, string key)
     {
-        QueryAnswer answer = group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
-        return answer.Error == ErrorCode.KeyNotFound ? null : answer.Entries[0].Value.ToStringUtf8();
+        QueryAnswer response = group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
+        return response.Error == ErrorCode.KeyNotFound ? null : response.Entries[0].Value.ToStringUtf8();
     }
 }

@@ -57,13 +57,13 @@ public sealed class SearchTests
     [Fact]
     public void Search_over_many_keys_stops_at_its_scan_limit_and_resumes_from_the_cursor()
     {
-        for (int i = 0; i <= HoldingSearch.LooksMax; i++)
+        for (int i = 0; i <= HoldingSearch.MaxLooks; i++)
             _group.Put($"k/{i:00000}", "");
-        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.LooksMax}" } });
+        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}" } });
         Assert.Empty(first.Entries);
         Assert.True(first.More);
-        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.LooksMax}", AfterKey = first.LastName } });
-        Assert.Equal($"k/{HoldingSearch.LooksMax}", Assert.Single(rest.Entries).Key);
+        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}", AfterKey = first.LastName } });
+        Assert.Equal($"k/{HoldingSearch.MaxLooks}", Assert.Single(rest.Entries).Key);
         Assert.False(rest.More);
     }
 
@@ -84,14 +84,14 @@ public sealed class SearchTests
     {
         List<string> keys = [];
         FindKeys find = new() { Prefix = prefix, Folders = true, Limit = limit };
-        QueryAnswer answer;
+        QueryAnswer response;
         do
         {
-            answer = _group.State.Query(new Query { FindKeys = find });
-            keys.AddRange(answer.Entries.Select(entry => entry.Key));
-            find.AfterKey = answer.LastName;
+            response = _group.State.Query(new Query { FindKeys = find });
+            keys.AddRange(response.Entries.Select(entry => entry.Key));
+            find.AfterKey = response.LastName;
         }
-        while (answer.More);
+        while (response.More);
         return keys;
     }
 
@@ -100,21 +100,21 @@ public sealed class SearchTests
     private List<(HoldingKind Kind, string Name)> FindAll(FindHoldings find)
     {
         List<(HoldingKind, string)> found = [];
-        QueryAnswer answer;
+        QueryAnswer response;
         do
         {
-            answer = Ask(find);
-            found.AddRange(answer.Locks.Select(info => (info.Kind, info.Name)));
-            (find.AfterName, find.AfterKind) = (answer.LastName, answer.LastKind);
+            response = Ask(find);
+            found.AddRange(response.Locks.Select(info => (info.Kind, info.Name)));
+            (find.AfterName, find.AfterKind) = (response.LastName, response.LastKind);
         }
-        while (answer.More);
+        while (response.More);
         return found;
     }
 
     private QueryAnswer Ask(FindHoldings find)
     {
-        QueryAnswer answer = _group.State.Query(new Query { FindHoldings = find });
-        Assert.Equal(ErrorCode.Ok, answer.Error);
-        return answer;
+        QueryAnswer response = _group.State.Query(new Query { FindHoldings = find });
+        Assert.Equal(ErrorCode.Ok, response.Error);
+        return response;
     }
 }

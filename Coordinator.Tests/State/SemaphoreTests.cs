@@ -22,7 +22,7 @@ public sealed class SemaphoreTests
         CommandResult second = _group.Acquire(_b, Group.Permits("s", 1, of: 3)).Result;
         Assert.Equal((Outcome.Granted, first), (second.Outcome, second.Floor));
 
-        Group.IsRefused(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class SemaphoreTests
         _group.Acquire(_b, Group.Permits("s", 3, of: 3, Group.Unbounded));
         long large = _group.LastIndex;
         long c = _group.Create();
-        Group.IsRefused(_group.Acquire(c, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(c, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
         _group.Acquire(c, Group.Permits("s", 1, of: 3, Group.Unbounded));
 
         ReleasePermits(_a);
@@ -44,7 +44,7 @@ public sealed class SemaphoreTests
     public void Different_limit_is_rejected_while_the_semaphore_is_in_use_and_accepted_afterward()
     {
         _group.Acquire(_a, Group.Permits("s", 1, of: 3));
-        Group.IsRefused(_group.Acquire(_b, Group.Permits("s", 1, of: 4)), ErrorCode.LimitMismatch);
+        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 4)), ErrorCode.LimitMismatch);
 
         ReleasePermits(_a);
 
@@ -57,7 +57,7 @@ public sealed class SemaphoreTests
         _group.Acquire(_a, Group.Permits("s", 1, of: 4));
         _group.Acquire(_a, Group.Permits("s", 2, of: 4));
 
-        Group.IsRefused(ReleasePermits(_a), ErrorCode.HoldingAmbiguous);
+        Group.IsRejected(ReleasePermits(_a), ErrorCode.HoldingAmbiguous);
         Assert.Equal(Outcome.Released, ReleasePermits(_a, permits: 2).Result.Outcome);
 
         Assert.Equal(1, Assert.Single(_group.Info(HoldingKind.Semaphore, "s")!.Holders).Permits);
@@ -82,7 +82,7 @@ public sealed class SemaphoreTests
     [InlineData(1, Limits.PermitsMax + 1)]
     [InlineData(-1, -1)]
     public void Invalid_permit_counts_are_rejected_with_InvalidPermits(int permits, int limit) =>
-        Group.IsRefused(_group.Acquire(_a, Group.Permits("s", permits, limit)), ErrorCode.InvalidPermits);
+        Group.IsRejected(_group.Acquire(_a, Group.Permits("s", permits, limit)), ErrorCode.InvalidPermits);
 
     [Fact]
     public void Maximum_number_of_permits_can_be_granted() => Group.IsGranted(
@@ -98,8 +98,8 @@ public sealed class SemaphoreTests
         Assert.Equal(Outcome.Done, SetLimit(3).Result.Outcome);
 
         _group.WaitEnded(waiting, Outcome.Granted, _group.LastIndex);
-        Group.IsRefused(_group.Acquire(_b, Group.Permits("s", 1, of: 2)), ErrorCode.LimitMismatch);
-        Group.IsRefused(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 2)), ErrorCode.LimitMismatch);
+        Group.IsRejected(_group.Acquire(_b, Group.Permits("s", 1, of: 3)), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class SemaphoreTests
 
     [Fact]
     public void Setting_the_limit_of_an_unused_semaphore_is_rejected() =>
-        Group.IsRefused(SetLimit(2), ErrorCode.LockNotFound);
+        Group.IsRejected(SetLimit(2), ErrorCode.LockNotFound);
 
     private ApplyResult SetLimit(int limit) =>
         _group.Apply(new Command { SetSemaphoreLimit = new SetSemaphoreLimit { Name = "s", Limit = limit } });

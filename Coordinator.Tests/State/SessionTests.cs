@@ -115,7 +115,7 @@ public sealed class SessionTests
 
         ApplyResult result = _group.Acquire(session, "a", stamp: 1 * Group.Second);
 
-        Group.IsRefused(result, ErrorCode.SessionNotFound);
+        Group.IsRejected(result, ErrorCode.SessionNotFound);
         Assert.Null(_group.Lock("a"));
     }
 
@@ -162,7 +162,7 @@ public sealed class SessionTests
         Assert.Equal(Outcome.Done, ended.Result.Outcome);
         Assert.Equal(new EndedSession(session, SessionEndReason.Closed), Assert.Single(_group.Effects.SessionsEnded));
 
-        Group.IsRefused(_group.End(session, request: 1), ErrorCode.SessionNotFound);
+        Group.IsRejected(_group.End(session, request: 1), ErrorCode.SessionNotFound);
         Assert.Empty(_group.Effects.SessionsEnded);
     }
 

@@ -4,7 +4,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests acquiring several resources at once (safety rule 20), and deadlock detection between sessions.</summary>
+/// <summary>
+/// Tests acquiring several resources at once (safety rule 20), and deadlock detection between sessions.
+/// </summary>
 public sealed class SeveralTests
 {
     private readonly Group _group = new();
@@ -36,7 +38,7 @@ public sealed class SeveralTests
     {
         _group.Acquire(_b, "y");
 
-        Group.IsRefused(_group.Acquire(_a, Several("x", new AlsoAcquire { Name = "y" })), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_a, Several("x", new AlsoAcquire { Name = "y" })), ErrorCode.LockNotAcquired);
 
         Assert.Null(_group.Lock("x"));
         Assert.Empty(_group.Lock("y")!.Waiters);
@@ -51,7 +53,7 @@ public sealed class SeveralTests
 
         // Lock x is free, but the waiting request for x and y reserves it after waiting for 250 ms.
         _group.Advance(Group.Second);
-        Group.IsRefused(_group.Acquire(_c, "x"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_c, "x"), ErrorCode.LockNotAcquired);
         _group.Acquire(_c, "x", Group.Unbounded);
         long behind = _group.LastIndex;
 
@@ -182,7 +184,7 @@ public sealed class SeveralTests
         long waitOfA = _group.LastIndex;
         Group.IsQueued(_group.Acquire(_c, "x", Group.Unbounded), _group.LastIndex);
 
-        Group.IsRefused(_group.Acquire(_b, "z", Group.Unbounded), ErrorCode.DeadlockDetected);
+        Group.IsRejected(_group.Acquire(_b, "z", Group.Unbounded), ErrorCode.DeadlockDetected);
 
         _group.Release(_b, "y");
         _group.WaitEnded(waitOfA, Outcome.Granted, _group.LastIndex);
@@ -192,7 +194,7 @@ public sealed class SeveralTests
     public void A_semaphore_wait_is_a_deadlock_only_if_it_needs_permits_from_a_holder_that_is_itself_blocked()
     {
         _group.Acquire(_a, Group.Permits("s", 2, of: 2));
-        Group.IsRefused(_group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded)), ErrorCode.DeadlockDetected);
+        Group.IsRejected(_group.Acquire(_a, Group.Permits("s", 1, of: 2, Group.Unbounded)), ErrorCode.DeadlockDetected);
 
         // This is not a deadlock, because a release by the semaphore's other holder would be enough.
         _group.Acquire(_b, Group.Permits("t", 1, of: 2));

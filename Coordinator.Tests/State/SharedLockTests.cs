@@ -37,7 +37,7 @@ public sealed class SharedLockTests
         _group.Acquire(_b, Group.Exclusive("x", Group.Unbounded));
         long exclusive = _group.LastIndex;
 
-        Group.IsRefused(_group.Acquire(_c, Group.Shared("x")), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_c, Group.Shared("x")), ErrorCode.LockNotAcquired);
         Group.IsQueued(_group.Acquire(_c, Group.Shared("x", Group.Unbounded)), _group.LastIndex);
         long shared = _group.LastIndex;
 
@@ -96,7 +96,7 @@ public sealed class SharedLockTests
         _group.Acquire(_a, Group.Upgrade("x", Group.Unbounded));
         long upgrade = _group.LastIndex;
 
-        Group.IsRefused(_group.Acquire(_b, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
+        Group.IsRejected(_group.Acquire(_b, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
 
         _group.Release(_b, "x");
         _group.WaitEnded(upgrade, Outcome.Granted, _group.LastIndex);
@@ -105,12 +105,12 @@ public sealed class SharedLockTests
     [Fact]
     public void Only_a_shared_holder_can_upgrade()
     {
-        Group.IsRefused(_group.Acquire(_a, Group.Upgrade("x")), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Acquire(_a, Group.Upgrade("x")), ErrorCode.LockNotHeld);
         long token = _group.Acquire(_a, "x").Result.Token;
 
         ApplyResult again = _group.Acquire(_a, Group.Upgrade("x"));
 
-        Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(token, again.Result.Token);
     }
 
@@ -153,14 +153,14 @@ public sealed class SharedLockTests
         Assert.Equal((Outcome.Done, token), (downgraded.Result.Outcome, downgraded.Result.Token));
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
         Assert.Equal(token, _group.Effects.WaitsEnded[0].Result.Floor);
-        Group.IsRefused(Downgrade(_c, "x"), ErrorCode.LockNotHeld);
+        Group.IsRejected(Downgrade(_c, "x"), ErrorCode.LockNotHeld);
     }
 
     [Fact]
     public void Reentering_a_lock_requires_the_reentrant_flag_and_a_matching_release()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
-        Group.IsRefused(_group.Acquire(_a, "x"), ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(_group.Acquire(_a, "x"), ErrorCode.LockAlreadyHeld);
 
         CommandResult again = _group.Acquire(_a, new AcquireLock { Name = "x", Reentrant = true }).Result;
         Assert.Equal((Outcome.Granted, token, 2), (again.Outcome, again.Token, again.Holds));
@@ -188,7 +188,7 @@ public sealed class SharedLockTests
     {
         _group.Acquire(_a, Group.Shared("x"));
 
-        Group.IsRefused(
+        Group.IsRejected(
             _group.Acquire(_a, new AcquireLock { Name = "x", Reentrant = true }), ErrorCode.LockAlreadyHeld);
     }
 

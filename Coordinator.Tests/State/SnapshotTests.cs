@@ -69,7 +69,7 @@ public sealed class SnapshotTests
         var group = new Group();
         long a = group.Create(nonce: nonce);
         long b = group.Create();
-        long token = group.Acquire(a, "x", request: 4, answered: 3).Result.Token;
+        long token = group.Acquire(a, "x", request: 4, responded: 3).Result.Token;
         group.Acquire(b, "x", Group.Unbounded, request: 1);
         long wait = group.LastIndex;
         group.Cancel(b, target: 2);
@@ -78,8 +78,8 @@ public sealed class SnapshotTests
 
         Assert.Equal(a, copy.Create(nonce: nonce));
         Group.IsGranted(copy.Acquire(a, "x", request: 4), token);
-        Group.IsRefused(copy.Put("k", "v", a, request: 2), ErrorCode.RequestIdStale);
-        Group.IsRefused(copy.Put("k", "v", a, request: 4), ErrorCode.RequestMismatch);
+        Group.IsRejected(copy.Put("k", "v", a, request: 2), ErrorCode.RequestIdStale);
+        Group.IsRejected(copy.Put("k", "v", a, request: 4), ErrorCode.RequestMismatch);
         Group.IsQueued(copy.Acquire(b, "x", Group.Unbounded, request: 1), wait);
         Group.IsCancelled(copy.Acquire(b, "y", Group.Unbounded, request: 2));
     }
@@ -129,7 +129,7 @@ public sealed class SnapshotTests
     public void A_changed_byte_with_a_valid_checksum_is_rejected_or_yields_a_consistent_state()
     {
         byte[] bytes = Lively().Snapshot();
-        int refused = 0;
+        int rejected = 0;
         for (int i = 0; i < bytes.Length - 4; i++)
         {
             foreach (byte change in (byte[])[0x01, 0x80, 0xff])
@@ -143,12 +143,12 @@ public sealed class SnapshotTests
                 }
                 else
                 {
-                    refused++;
+                    rejected++;
                 }
                 bytes[i] ^= change;
             }
         }
-        Assert.True(refused > bytes.Length, $"only {refused} changes were rejected");
+        Assert.True(rejected > bytes.Length, $"only {rejected} changes were rejected");
     }
 
     [Fact]
@@ -177,9 +177,9 @@ public sealed class SnapshotTests
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(offset), -7);
         Seal(bytes);
 
-        var refusal = Assert.Throws<InvalidDataException>(() => CoordinationState.ReadSnapshot(bytes));
+        var rejection = Assert.Throws<InvalidDataException>(() => CoordinationState.ReadSnapshot(bytes));
 
-        Assert.Contains(named, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(named, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -210,7 +210,7 @@ public sealed class SnapshotTests
         long c = group.Create(ttl: 60 * Group.Second);
         group.Acquire(a, "x", request: 1);
         group.Acquire(b, "x", 25 * Group.Second, request: 1);
-        group.Acquire(c, "x", Group.Unbounded, request: 3, answered: 2);
+        group.Acquire(c, "x", Group.Unbounded, request: 3, responded: 2);
         group.Acquire(c, "y", request: 5);
         group.Acquire(a, "y", 5 * Group.Second);
         group.Acquire(b, "y", Group.Unbounded);
@@ -273,7 +273,8 @@ public sealed class SnapshotTests
     private static void RunJobs(Group group)
     {
         var jobs = new JobGroup(group);
-        long a = jobs.Follow("A", ttl: 30 * Group.Second), b = jobs.Follow("B", ttl: 30 * Group.Second), dying = jobs.Follow("A", ttl: Group.Second, job: "left");
+        long a = jobs.Follow("A", ttl: 30 * Group.Second),
+            b = jobs.Follow("B", ttl: 30 * Group.Second), dying = jobs.Follow("A", ttl: Group.Second, job: "left");
         jobs.Put(a, "A", job: "tried");
         jobs.Run(b, 2_000_000);
         jobs.End(b, RunOutcome.Succeeded);

@@ -70,7 +70,7 @@ public sealed class StatePropertyTests
         var group = new Group(seed % 2 == 0 ? TightLimits : StateSettings.Default);
         var model = new NaiveModel(group.State.Settings);
         var source = new CommandSource(random);
-        var witness = new Witness();
+        var marker = new DurabilityMarker();
         Group copy = group.Copy();
         for (int step = 0; step < Steps; step++)
         {
@@ -84,7 +84,7 @@ public sealed class StatePropertyTests
                 source.LeaseGranted(result.Result.Token);
             CheckAgainstModel(group, model.Apply(group.LastIndex, stamp, command), result, model);
             Assert.Equal(model.Config.Operations, result.Result.Operations);
-            witness.See(group.LastIndex, stamp, command, result, group.Effects);
+            marker.See(group.LastIndex, stamp, command, result, group.Effects);
 
             Assert.Equal(result, copy.Apply(command, stamp));
             Assert.Equal(group.Effects.WaitsEnded, copy.Effects.WaitsEnded);
@@ -105,7 +105,7 @@ public sealed class StatePropertyTests
             copy = group.Copy();
         }
         Assert.Equal(group.Snapshot(), copy.Snapshot());
-        return witness.Seen;
+        return marker.Seen;
     }
 
     private static void CheckAgainstModel(Group group, Answer expected, ApplyResult result, NaiveModel model)

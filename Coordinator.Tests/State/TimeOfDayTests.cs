@@ -64,9 +64,9 @@ public sealed class TimeOfDayTests
         long ahead = Put("a", "2", Night + (5 * Hour));
         long back = Put("a", "3", Night + Hour);
 
-        QueryAnswer answer = At(Night + (2 * Hour));
-        Assert.Equal(ErrorCode.InvalidRequest, answer.Error);
-        Assert.Contains($"{ahead - 1} or {back}", answer.Message, StringComparison.Ordinal);
+        QueryAnswer response = At(Night + (2 * Hour));
+        Assert.Equal(ErrorCode.InvalidRequest, response.Error);
+        Assert.Contains($"{ahead - 1} or {back}", response.Message, StringComparison.Ordinal);
         Assert.Equal(back, At(Night + (5 * Hour)).Revision);
         Assert.Equal(ahead - 1, At(Night + Hour - 1).Revision);
     }

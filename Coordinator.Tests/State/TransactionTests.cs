@@ -82,7 +82,7 @@ public sealed class TransactionTests
         Assert.Equal(3, _group.State.Revision);
 
         command.Transaction.Else[1].Put.Key = "d";
-        Group.IsRefused(_group.Apply(command), ErrorCode.RequestMismatch);
+        Group.IsRejected(_group.Apply(command), ErrorCode.RequestMismatch);
     }
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class TransactionTests
         _group.Put("b", half);
 
         Assert.Equal(ErrorCode.Ok, Do(new Transaction { Then = { Get("a"), Get("b") } }).Result.Error);
-        Group.IsRefused(Do(new Transaction { Then = { Put("x", "1"), Get("a"), Get("b"), Get("a") } }), ErrorCode.AnswerTooLarge);
+        Group.IsRejected(Do(new Transaction { Then = { Put("x", "1"), Get("a"), Get("b"), Get("a") } }), ErrorCode.AnswerTooLarge);
         Assert.Equal(2, _group.State.Revision);
     }
 
@@ -103,7 +103,7 @@ public sealed class TransactionTests
         var group = new Group(new StateSettings { KeysPerRevision = 2 });
         byte[] before = group.SnapshotContents();
 
-        Group.IsRefused(
+        Group.IsRejected(
             group.Apply(new Command { Transaction = new Transaction { Then = { Put("a", "1"), Put("b", "1"), Put("c", "1") } } }),
             ErrorCode.TooManyKeys);
         Assert.Equal(before, group.SnapshotContents());
@@ -122,7 +122,7 @@ public sealed class TransactionTests
         Assert.Equal(3, _group.State.Revision);
 
         var delete = new DeleteConfig { Key = "a", ExpectedModifyRevision = 2 };
-        Group.IsRefused(_group.Apply(new Command { DeleteConfig = delete }), ErrorCode.ConditionFailed);
+        Group.IsRejected(_group.Apply(new Command { DeleteConfig = delete }), ErrorCode.ConditionFailed);
         delete.ExpectedModifyRevision = 3;
         Assert.Equal(Outcome.Done, _group.Apply(new Command { DeleteConfig = delete }).Result.Outcome);
     }

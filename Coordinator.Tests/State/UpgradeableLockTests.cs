@@ -24,7 +24,7 @@ public sealed class UpgradeableLockTests
     {
         _group.Acquire(_a, Group.Shared("x"));
         Assert.Equal(Outcome.Granted, _group.Acquire(_b, Upgradeable("x")).Result.Outcome);
-        Group.IsRefused(_group.Acquire(_c, Upgradeable("x")), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_c, Upgradeable("x")), ErrorCode.LockNotAcquired);
 
         Assert.Equal(Outcome.Granted, _group.Acquire(_c, Group.Shared("x")).Result.Outcome);
         Assert.Equal([false, true, false], _group.Lock("x")!.Holders.Select(holder => holder.Upgradeable));
@@ -59,7 +59,7 @@ public sealed class UpgradeableLockTests
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
-        Group.IsRefused(_group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
+        Group.IsRejected(_group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
 
         _group.Release(_b, "x");
         Assert.Equal(Outcome.Granted, _group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)).Result.Outcome);
@@ -90,9 +90,9 @@ public sealed class UpgradeableLockTests
 
         Assert.True(Assert.Single(copy.Lock("x")!.Holders) is { Shared: true, Upgradeable: true });
         copy = copy.Copy();
-        Group.IsRefused(copy.Acquire(_b, Upgradeable("x")), ErrorCode.LockNotAcquired);
+        Group.IsRejected(copy.Acquire(_b, Upgradeable("x")), ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.Granted, copy.Acquire(_b, Group.Shared("x")).Result.Outcome);
-        Group.IsRefused(copy.Acquire(_b, Group.Upgrade("x")), ErrorCode.UpgradeInProgress);
+        Group.IsRejected(copy.Acquire(_b, Group.Upgrade("x")), ErrorCode.UpgradeInProgress);
     }
 
     [Fact]
@@ -120,7 +120,7 @@ public sealed class UpgradeableLockTests
         Assert.Equal((token, 2), (again.Token, again.Holds));
 
         _group.Acquire(_b, Group.Shared("x"));
-        Group.IsRefused(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.LockAlreadyHeld);
     }
 
     [Fact]
@@ -130,7 +130,7 @@ public sealed class UpgradeableLockTests
         _group.Acquire(_b, Upgradeable("y"));
         _group.Acquire(_a, Upgradeable("y", Group.Unbounded));
 
-        Group.IsRefused(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.DeadlockDetected);
+        Group.IsRejected(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.DeadlockDetected);
     }
 
     /// <summary>
@@ -147,8 +147,8 @@ public sealed class UpgradeableLockTests
         AcquireLock asSeenThen = Upgradeable("x");
         asSeenThen.Upgradeable = false;
 
-        Group.IsRefused(old.Acquire(session, Upgradeable("x")), ErrorCode.InvalidRequest);
-        Group.IsRefused(older.Acquire(session, asSeenThen), ErrorCode.InvalidRequest);
+        Group.IsRejected(old.Acquire(session, Upgradeable("x")), ErrorCode.InvalidRequest);
+        Group.IsRejected(older.Acquire(session, asSeenThen), ErrorCode.InvalidRequest);
 
         Assert.Equal(older.State.Hash, old.State.Hash);
         Assert.Equal(older.Snapshot(), old.Copy().Snapshot());

@@ -107,7 +107,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
         PausedWrites paused = await PausedWrites.AtAsync(Admin, WriteStep.AtChunkCommit);
         Task addition = AddAsync(database);
         await UntilAsync(PausedWrites.OneIsPaused);
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         await paused.ReleaseAsync();
         await UntilAsync("SELECT EXISTS (SELECT FROM coordinator.peer WHERE peer_id = 4)");
         proxy.CutClients();
@@ -162,7 +162,8 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
 
         Task<bool> removal = database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None);
         await UntilAsync(
-            "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'DELETE FROM coordinator.peer%')");
+            "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = "
+            + "'Lock' AND query LIKE 'DELETE FROM coordinator.peer%')");
         await paused.ReleaseAsync();
         Assert.True(await removal);
 

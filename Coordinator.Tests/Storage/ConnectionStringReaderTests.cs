@@ -85,8 +85,8 @@ public sealed class ConnectionStringReaderTests
     [InlineData("mysql://me:SECRET@db/app?ssl=true")]
     public void Error_messages_do_not_include_unrecognized_input(string text)
     {
-        DatabaseRefusedException refusal =
+        DatabaseRefusedException rejection =
             Assert.Throws<DatabaseRefusedException>(() => ConnectionStringReader.Read(text));
-        Assert.DoesNotContain("SECRET", refusal.ToString(), StringComparison.OrdinalIgnoreCase);
+        Assert.DoesNotContain("SECRET", rejection.ToString(), StringComparison.OrdinalIgnoreCase);
     }
 }

@@ -19,7 +19,8 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.peer SET last_index = last_index - 1", "table peer, peer 1/1: checksum mismatch in last_index")]
     [InlineData("UPDATE coordinator.peer SET snapshot_index = 9", "table peer, peer 1/1: checksum mismatch in the snapshot")]
     [InlineData("UPDATE coordinator.peer SET snapshot_chunks = 0", "table peer, peer 1/1: checksum mismatch in the snapshot")]
-    [InlineData("UPDATE coordinator.log SET data = set_byte(data, 0, get_byte(data, 0) # 1) WHERE index = 12", "table log, peer 1/1, index 12: checksum mismatch")]
+    [InlineData("UPDATE coordinator.log SET data = set_byte(data, 0, get_byte(data, 0) # 1) WHERE index = 12",
+        "table log, peer 1/1, index 12: checksum mismatch")]
     [InlineData("UPDATE coordinator.log SET term = 0 WHERE index = 12", "table log, peer 1/1, index 12: checksum mismatch")]
     [InlineData("UPDATE coordinator.log SET type = 1 WHERE index = 13", "table log, peer 1/1, index 13: checksum mismatch")]
     [InlineData("UPDATE coordinator.log SET stamp = 1 WHERE index = 11", "table log, peer 1/1, index 11: checksum mismatch")]
@@ -28,9 +29,11 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("DELETE FROM coordinator.log WHERE index = 12", "table log, peer 1/1, index 12: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 13", "table log, peer 1/1, index 13: missing")]
     [InlineData("DELETE FROM coordinator.log", "table log, peer 1/1, index 11: missing")]
-    [InlineData("UPDATE coordinator.snapshot_chunk SET data = set_byte(data, 3, 0)", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: checksum mismatch")]
+    [InlineData("UPDATE coordinator.snapshot_chunk SET data = set_byte(data, 3, 0)",
+        "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: checksum mismatch")]
     [InlineData("UPDATE coordinator.snapshot_chunk SET chunk = 1", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: missing")]
-    [InlineData("DELETE FROM coordinator.snapshot_chunk", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: found 0 chunks with 0 bytes, expected 1 chunks with 18 bytes")]
+    [InlineData("DELETE FROM coordinator.snapshot_chunk",
+        "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: found 0 chunks with 0 bytes, expected 1 chunks with 18 bytes")]
     public async Task Corruption_is_reported_with_table_key_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();

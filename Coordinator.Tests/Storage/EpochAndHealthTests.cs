@@ -35,12 +35,12 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         await ActivateAsync(database);
         await database.ReadEpochsAsync();
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
-        long answered = proxy.AnsweredBytes;
+        long responded = proxy.CompletedBytes;
 
         // Another activation takes over after the first SELECT has executed but before its response arrives.
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         Task<EpochReading?> early = database.ReadEpochsAsync();
-        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the first response at the proxy");
+        await UntilAsync(() => Task.FromResult(proxy.CompletedBytes > responded), "the first response at the proxy");
         await ActivateAsync(await OpenAsync());
         Task<EpochReading?>[] late = [database.ReadEpochsAsync(), database.ReadEpochsAsync()];
         proxy.Release();
@@ -56,7 +56,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await database.ReadEpochsAsync();
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         Task<EpochReading?> reading = database.ReadEpochsAsync();
         proxy.CutClients();
 
@@ -233,12 +233,12 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     public void Each_unsafe_server_setting_has_its_own_rejection_message()
     {
         var safe = new ServerRequirements("on", "on", "on", false, 7, 7, "0", 150000);
-        Assert.Empty(safe.Refusals());
+        Assert.Empty(safe.Rejections());
 
-        Assert.Contains("PostgreSQL 14", Assert.Single((safe with { ServerVersion = 130012 }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("standby", Assert.Single((safe with { InRecovery = true }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { BackendId = 8 }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { SynchronousCommit = "off" }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { StatementTimeout = "30s" }).Refusals()), StringComparison.Ordinal);
+        Assert.Contains("PostgreSQL 14", Assert.Single((safe with { ServerVersion = 130012 }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("standby", Assert.Single((safe with { InRecovery = true }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { BackendId = 8 }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { SynchronousCommit = "off" }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { StatementTimeout = "30s" }).Rejections()), StringComparison.Ordinal);
     }
 }

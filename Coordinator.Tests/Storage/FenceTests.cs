@@ -13,7 +13,8 @@ namespace Coordinator.Tests.Storage;
 public sealed class FenceTests(PostgresServer server) : StorageTest(server)
 {
     private const string ActivationWaits =
-        "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock' AND query LIKE 'UPDATE coordinator.peer%')";
+        "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type "
+        + "= 'Lock' AND query LIKE 'UPDATE coordinator.peer%')";
 
     [Fact]
     public async Task Write_of_an_old_activation_is_rejected_after_another_activation_takes_over()

@@ -23,7 +23,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         LoadedPeer peer = await ActivateAsync(database);
         await database.WriteAsync(Write(peer, 1, null, Entry(11)));
 
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         Task<WriteOutcome> write = database.WriteAsync(Write(peer, 2, null, Entry(12)));
         await UntilAsync("SELECT write_seq = 2 FROM coordinator.peer WHERE peer_id = 1");
         proxy.CutClients();
@@ -69,9 +69,9 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
 
         // Let the delayed write reach PostgreSQL only now. If the reactivation had only read the row without changing
         // the epoch, this write would still commit.
-        long answered = proxy.AnsweredBytes;
+        long responded = proxy.CompletedBytes;
         proxy.Release();
-        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the response to the late batch");
+        await UntilAsync(() => Task.FromResult(proxy.CompletedBytes > responded), "the response to the late batch");
 
         Assert.Equal(["11:1:x"], Texts(again));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(again, 1, null, Entry(12, data: "mine"))));
@@ -139,7 +139,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
-        await ReactivateUnheardAsync(database, peer, time);
+        await ReactivateWithLostResponseAsync(database, peer, time);
 
         Assert.Equal(3, (await ReactivatedAsync(database, peer)).Epoch);
     }
@@ -150,7 +150,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
         LoadedPeer peer = await ActivateAsync(database);
-        await ReactivateUnheardAsync(database, peer, time);
+        await ReactivateWithLostResponseAsync(database, peer, time);
 
         await ActivateAsync(await OpenAsync());
 
@@ -265,7 +265,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     /// The server aborts a statement whose client has been gone for 2 s. On a busy machine that can happen before the
     /// row is free, in which case the attempt is repeated.
     /// </remarks>
-    private async Task ReactivateUnheardAsync(PeerDatabase database, LoadedPeer peer, PatientTime time)
+    private async Task ReactivateWithLostResponseAsync(PeerDatabase database, LoadedPeer peer, PatientTime time)
     {
         const string Waits = """
             SELECT EXISTS (SELECT FROM pg_stat_activity

@@ -65,7 +65,8 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.log_batch SET last_index = 78", "table log_batch, peer 1/1, index 12: index range does not match the entry count")]
     [InlineData("DELETE FROM coordinator.log_batch", "table log, peer 1/1, index 12: missing (the last index is 14)")]
     [InlineData("INSERT INTO coordinator.log SELECT * FROM coordinator.log_entry WHERE index = 13", "table log, peer 1/1, index 13: stored twice")]
-    [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, 2, data FROM coordinator.log_batch", "table log, peer 1/1, index 12: stored twice")]
+    [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, 2, data FROM coordinator.log_batch",
+        "table log, peer 1/1, index 12: stored twice")]
     public async Task Corruption_in_a_batch_is_reported_with_its_table_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -108,7 +109,8 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
         await ExecuteAsync("VACUUM ANALYZE");
         await using var connections = new DatabaseConnections(Options(), TimeProvider.System);
         await using NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
-        await using (var prepare = new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {WriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
+        await using (var prepare =
+            new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {WriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
             await prepare.ExecuteNonQueryAsync();
         await using var explain = new NpgsqlCommand($"EXPLAIN (FORMAT XML) EXECUTE write({string.Join(',', Enumerable.Repeat("NULL", 33))})", connection);
 

@@ -51,7 +51,8 @@ internal sealed class PausedWrites(NpgsqlConnection admin)
                 WriteStep.AtCommit =>
                     OnLog(table => $"CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON {table} DEFERRABLE INITIALLY DEFERRED FOR EACH ROW"),
                 _ =>
-                    "CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON coordinator.snapshot_chunk DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.wait_for_test()",
+                    "CREATE CONSTRAINT TRIGGER pause AFTER INSERT ON coordinator.snapshot_chunk DEFERRABLE INITIALLY DEFERRED "
+                    + "FOR EACH ROW EXECUTE FUNCTION public.wait_for_test()",
             });
         await paused.ExecuteAsync("SELECT pg_advisory_lock(77)");
         return paused;

@@ -14,10 +14,10 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
 {
     private readonly Channel<PeerInput> _posted = Channel.CreateUnbounded<PeerInput>();
 
-    private PeerStorageWorker Worker(PeerDatabase database, TimeProvider time, IWitness? witness = null) =>
-        new(Key(1), database, witness, "test", input => _posted.Writer.TryWrite(input), time, NullLogger.Instance);
+    private PeerStorageWorker Worker(PeerDatabase database, TimeProvider time, IDurabilityMarker? marker = null) =>
+        new(Key(1), database, marker, "test", input => _posted.Writer.TryWrite(input), time, NullLogger.Instance);
 
-    private Task<PeerInput> PostedAsync() => _posted.Reader.ReadAsync().AsTask().WaitAsync(Patience);
+    private Task<PeerInput> PostedAsync() => _posted.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
 
     [Fact]
     public async Task An_inconsistent_write_stops_the_peer_instead_of_leaving_it_waiting()
@@ -38,7 +38,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await ExecuteAsync("ALTER TABLE coordinator.peer RENAME TO gone");
-        var time = new NotedTimers();
+        var time = new RecordingTimers();
         await using PeerStorageWorker worker = Worker(database, time);
 
         worker.Begin(new ReplicaEffects { ReadEpoch = 1 });
@@ -61,7 +61,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         var own = new StorageMark(Guid.NewGuid(), Epoch: 7, WriteSeq: 10);
         await ExecuteAsync($"UPDATE coordinator.peer SET epoch = {stored}");
         await using PeerStorageWorker worker = Worker(
-            database, TimeProvider.System, new WitnessOfAnother(own with { Epoch = held, WriteSeq = 11 }));
+            database, TimeProvider.System, new ForeignDurabilityMarker(own with { Epoch = held, WriteSeq = 11 }));
 
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default) });
 
@@ -72,27 +72,27 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
             var other => $"{other}",
         };
         Assert.StartsWith(saying, why, StringComparison.Ordinal);
-        Assert.Equal(own, Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync()).Mark);
+        Assert.Equal(own, Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync()).Mark);
 
         // A finding of data loss (the verdict) is recorded even if another activation wrote the marker last.
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default, why) });
-        Assert.IsType<PeerInput.WitnessRecorded>(await PostedAsync());
+        Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync());
     }
 
     /// <summary>A fake durability marker that always reports the storage position of another activation.</summary>
-    private sealed class WitnessOfAnother(StorageMark held) : IWitness
+    private sealed class ForeignDurabilityMarker(StorageMark held) : IDurabilityMarker
     {
         public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
         public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-        public Task<StorageMark> WriteAsync(StorageWitness witness, CancellationToken cancellationToken) => Task.FromResult(held);
+        public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => Task.FromResult(held);
 
         public Task DeleteAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
     }
 
     /// <summary>Records each requested delay and completes it immediately.</summary>
-    private sealed class NotedTimers : TimeProvider
+    private sealed class RecordingTimers : TimeProvider
     {
         public List<TimeSpan> Pauses { get; } = [];
 

@@ -10,7 +10,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests that a database that an operator has made read-only is treated like a standby (safety rule 7).</summary>
+/// <summary>
+/// Tests that a database that an operator has made read-only is treated like a standby (safety rule 7).
+/// </summary>
 public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(server)
 {
     private const string ReadOnly = "SET default_transaction_read_only = on";
@@ -115,14 +117,14 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await OrleansTables.InstallAsync(green.ConnectionString(Database), CancellationToken.None);
         string hosts = Server.ConnectionString(Database, $"{Server.SocketFolder},{green.SocketFolder}");
         await using NpgsqlDataSource login = NpgsqlDataSource.Create(hosts);
-        await using WitnessTable table = new(
-            Options() with { ConnectionString = hosts, DataSource = login }, isOfItsOwnServer: true, TimeProvider.System, NullLogger.Instance);
+        await using DurabilityMarkerTable table = new(
+            Options() with { ConnectionString = hosts, DataSource = login }, isOnSameServer: true, TimeProvider.System, NullLogger.Instance);
         Guid storageId = Guid.NewGuid();
-        IWitness row = table.Of(Key(1), storageId);
-        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 1, 0), default), CancellationToken.None).WaitAsync(Patience);
+        IDurabilityMarker row = table.Of(Key(1), storageId);
+        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 1, 0), default), CancellationToken.None).WaitAsync(WaitTimeout);
 
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
-        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 2, 0), default), CancellationToken.None).WaitAsync(Patience);
+        await row.WriteAsync(new StorageWitness(new StorageMark(storageId, 2, 0), default), CancellationToken.None).WaitAsync(WaitTimeout);
 
         Assert.Equal(1, await QueryAsync<long>("SELECT epoch FROM coordinator_orleans.peer_witness"));
     }

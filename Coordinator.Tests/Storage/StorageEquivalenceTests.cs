@@ -19,7 +19,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
 {
     private const int ScriptsEveryday = 10;
     private const int ScriptsByDefault = 50;
-    private const int PlantScriptsMax = 200;
+    private const int MaxPlantScripts = 200;
     private static readonly byte[] Blank = Encoding.UTF8.GetBytes("blank");
 
     private readonly HashSet<Type> _ran = [];
@@ -67,7 +67,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
         await steered.PrepareAsync();
         StoragePlants plants = StoragePlants.Only(plant);
         string? difference = null;
-        for (int seed = first; difference is null && seed < first + PlantScriptsMax; seed++)
+        for (int seed = first; difference is null && seed < first + MaxPlantScripts; seed++)
             difference = await DifferenceAsync(seed, plants, steered, clients);
         Assert.NotNull(difference);
     }

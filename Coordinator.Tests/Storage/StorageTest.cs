@@ -19,7 +19,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
 {
     protected const long SnapshotIndex = 10;
     protected static readonly byte[] SnapshotData = Encoding.UTF8.GetBytes("the first snapshot");
-    protected static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private readonly List<IAsyncDisposable> _opened = [];
 
@@ -154,7 +154,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         long started = Stopwatch.GetTimestamp();
         while (!await condition())
         {
-            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"Timed out after {Patience} waiting for: {what}");
+            Assert.True(Stopwatch.GetElapsedTime(started) < WaitTimeout, $"Timed out after {WaitTimeout} waiting for: {what}");
             await Task.Delay(5);
         }
     }

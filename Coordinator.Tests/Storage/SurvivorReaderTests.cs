@@ -75,7 +75,10 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
             await database.WriteAsync(Write(peer, 1, null, Entry(11)));
             await database.WriteAsync(Write(peer, 2, Hard(commit: 13), Entry(12), Entry(13)));
             Assert.True(await database.WriteSnapshotChunkAsync(peer.Key, peer.Epoch, 1, 0, SnapshotData, CancellationToken.None));
-            await database.WriteAsync(Write(peer, 3, Hard(commit: 13)) with { Snapshot = peer.Snapshot.Pointer with { Epoch = peer.Epoch, Id = 1, Index = 11 } });
+            await database.WriteAsync(Write(peer, 3, Hard(commit: 13)) with
+            {
+                Snapshot = peer.Snapshot.Pointer with { Epoch = peer.Epoch, Id = 1, Index = 11 },
+            });
             await database.WriteAsync(Write(await ActivateAsync(database), 1, null, Entry(14)));
         }
         await Server.DamageAsync(Database, "coordinator.log", page: 0);

@@ -19,7 +19,8 @@ public sealed partial class EventsPageTests
     public void The_events_page_documents_exactly_the_existing_events()
     {
         LoggerMessageAttribute[] events = [.. Programs.SelectMany(program => program.GetTypes())
-            .SelectMany(type => type.GetMethods(BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
+            .SelectMany(
+                type => type.GetMethods(BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
             .Select(method => method.GetCustomAttribute<LoggerMessageAttribute>()).OfType<LoggerMessageAttribute>().OrderBy(one => one.EventId)];
         Assert.InRange(events.Length, 170, 10_000);
         Assert.Distinct(events.Select(one => one.EventId));

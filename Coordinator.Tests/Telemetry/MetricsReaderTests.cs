@@ -89,7 +89,7 @@ public sealed class MetricsReaderTests : IDisposable
     public async Task The_metrics_endpoint_reports_request_durations_in_Prometheus_format()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
-        HttpAnswer first = await silo.SendAsync("GET", "/metrics");
+        HttpReply first = await silo.SendAsync("GET", "/metrics");
         Assert.Equal((HttpStatusCode.OK, PrometheusText.ContentType), (first.Status, first.Headers["Content-Type"]));
         await silo.SendAsync("GET", "/v1/config/a");
 

@@ -40,7 +40,7 @@ public sealed class OtlpExportTests
         await using WebApplication sender = sending.Build();
         await sender.StartAsync();
 
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
-        Assert.Equal(compression == "gzip" ? "gzip" : "", await encodings.Reader.ReadAsync(patience.Token));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
+        Assert.Equal(compression == "gzip" ? "gzip" : "", await encodings.Reader.ReadAsync(timeout.Token));
     }
 }

@@ -71,13 +71,13 @@ public sealed class SpansTests : IDisposable
         Guid mark = Guid.NewGuid();
         foreach (string parent in (string[])["", "00-nonsense"])
         {
-            ServerFrame answer = await client.AskAsync(new ClientFrame
+            ServerFrame response = await client.AskAsync(new ClientFrame
             {
                 CorrelationId = 1,
                 TraceParent = parent,
                 Query = new Query { GetConfig = new GetConfig { Key = $"{mark}" } },
             });
-            Assert.Equal(ErrorCode.KeyNotFound, answer.Query.Error);
+            Assert.Equal(ErrorCode.KeyNotFound, response.Query.Error);
         }
         Assert.Contains(_ended, span => span.OperationName == "GetConfig" && span.ParentSpanId == default);
     }
@@ -107,13 +107,13 @@ public sealed class SpansTests : IDisposable
     /// </summary>
     private async Task<Activity[]> EndedAsync(Activity caller, int count)
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (true)
         {
             Activity[] ended = [.. _ended.Where(span => span.TraceId == caller.TraceId && span.Recorded && span.Source.Name != "System.Net.Http")];
             if (ended.Length >= count)
                 return ended;
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
         }
     }
 }

@@ -17,8 +17,8 @@ public sealed class ClientFaultTests
         TestFence store = new();
         LockHandle held = await worker.Locks.AcquireAsync("orders/42");
         CancellationToken lost = held.LostToken;
-        int told = 0;
-        lost.Register(() => told++);
+        int reported = 0;
+        lost.Register(() => reported++);
         Assert.True(store.Admits(held));
 
         cluster.PauseHolder(held);
@@ -31,11 +31,11 @@ public sealed class ClientFaultTests
         // The paused client still believes that it holds the lock.
         Assert.True(held.IsHeld);
         Assert.False(store.Admits(held));
-        Assert.Equal(0, told);
+        Assert.Equal(0, reported);
 
         await cluster.ResumeHolderAsync(held);
         Assert.True(lost.IsCancellationRequested);
-        Assert.Equal(1, told);
+        Assert.Equal(1, reported);
         Assert.False(held.IsHeld);
         Assert.Throws<OperationCanceledException>(held.ThrowIfLost);
         Assert.True(next.IsHeld);

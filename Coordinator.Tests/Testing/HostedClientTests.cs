@@ -160,7 +160,7 @@ public sealed class HostedClientTests
     }
 
     private static IHost Build(
-        TestCluster cluster, string name, Action<string> tell, Action<IServiceCollection> services, ILoggerFactory? log = null,
+        TestCluster cluster, string name, Action<string> report, Action<IServiceCollection> services, ILoggerFactory? log = null,
         Func<HoldingHandle, CancellationToken, Task>? work = null)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -170,7 +170,7 @@ public sealed class HostedClientTests
         // Redirect the client to the test cluster and its clock.
         builder.Services.PostConfigure<CoordinatorClientOptions>(cluster.Connect);
         builder.Services.AddSingleton<TimeProvider>(cluster.Time);
-        builder.Services.AddSingleton<Action<string>>(what => tell($"{name} {what}"));
+        builder.Services.AddSingleton<Action<string>>(what => report($"{name} {what}"));
         builder.Services.AddSingleton(
             work ?? ((_, stopping) => Task.Delay(Timeout.InfiniteTimeSpan, cluster.Time, stopping)));
         if (log is not null)
@@ -179,17 +179,17 @@ public sealed class HostedClientTests
     }
 
     private static async Task<IHost> StartAsync(
-        TestCluster cluster, string name, Action<string> tell, ILoggerFactory? log = null,
+        TestCluster cluster, string name, Action<string> report, ILoggerFactory? log = null,
         Func<HoldingHandle, CancellationToken, Task>? work = null)
     {
-        IHost host = Build(cluster, name, tell, services => services.AddLeaderService<Worker>("work"), log, work);
+        IHost host = Build(cluster, name, report, services => services.AddLeaderService<Worker>("work"), log, work);
         await host.StartAsync();
         // The service joins the election in the background. Wait until it has joined, so that the next host queues
         // behind it.
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         while (!await TakesPartAsync(host.Services.GetRequiredService<CoordinatorClient>()))
         {
-            patience.Token.ThrowIfCancellationRequested();
+            timeout.Token.ThrowIfCancellationRequested();
             await cluster.AdvanceAsync(TimeSpan.Zero);
         }
         await cluster.AdvanceAsync(TimeSpan.Zero);
@@ -200,18 +200,18 @@ public sealed class HostedClientTests
         && await client.Elections.DescribeAsync("work") is { } election
         && (election.Holders.Any(leader => leader.SessionId == session) || election.Waiters.Any(waiter => waiter.SessionId == session));
 
-    private sealed class Worker(Action<string> tell, Func<HoldingHandle, CancellationToken, Task> work) : LeaderBackgroundService
+    private sealed class Worker(Action<string> report, Func<HoldingHandle, CancellationToken, Task> work) : LeaderBackgroundService
     {
         protected override async Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken)
         {
-            tell("begins");
+            report("begins");
             try
             {
                 await work(leadership, stoppingToken);
             }
             finally
             {
-                tell("ends");
+                report("ends");
             }
         }
     }

@@ -90,9 +90,9 @@ public sealed class SameAsSiloTests(ServedGroup served) : IClassFixture<ServedGr
 
         void Say(object what) => said.Add($"{said.Count}: {what}");
 
-        async Task SayAsync(Func<Task> refused)
+        async Task SayAsync(Func<Task> rejected)
         {
-            Exception e = await Assert.ThrowsAnyAsync<Exception>(refused);
+            Exception e = await Assert.ThrowsAnyAsync<Exception>(rejected);
             // Record only the exception type and code. The message contains tokens, session IDs and times, which differ
             // between the clusters.
             Say($"{e.GetType().Name} {(e as CoordinatorException)?.Code}");

@@ -120,5 +120,6 @@ public sealed class SiloFaultTests
     [InlineData(0)]
     [InlineData(8)]
     public void Silo_count_out_of_range_is_rejected(int silos) => Assert.Contains(
-        "from 1 to 7", Assert.Throws<ArgumentOutOfRangeException>(() => new TestCluster(new TestClusterOptions { Silos = silos })).Message, StringComparison.Ordinal);
+        "from 1 to 7", Assert.Throws<ArgumentOutOfRangeException>(() => new TestCluster(new TestClusterOptions { Silos = silos })).Message,
+        StringComparison.Ordinal);
 }

@@ -14,7 +14,7 @@ namespace Coordinator.Tests.Upgrade;
 internal sealed class EarlierProgram
 {
     private const string LoadProject = "Load";
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(20);
 
     private readonly string _commit;
     private readonly string _folder;
@@ -73,8 +73,8 @@ internal sealed class EarlierProgram
     {
         Directory.CreateDirectory(Path.GetDirectoryName(_folder)!);
         // Take a file lock, because another test run may be building the same release.
-        using CancellationTokenSource patience = new(Patience);
-        await using FileStream alone = await FileLock.TakeAsync(_folder + ".lock", patience.Token);
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        await using FileStream alone = await FileLock.TakeAsync(_folder + ".lock", timeout.Token);
         string source = Path.Combine(_folder, "source");
         if (!File.Exists(Marker))
             await ExtractAsync(source);
@@ -162,9 +162,9 @@ internal sealed class EarlierProgram
         }
         using Process process = Process.Start(info)!;
         Task<string> errors = process.StandardError.ReadToEndAsync();
-        string output = await process.StandardOutput.ReadToEndAsync().WaitAsync(Patience).ConfigureAwait(false);
-        output += await errors.WaitAsync(Patience).ConfigureAwait(false);
-        await process.WaitForExitAsync().WaitAsync(Patience).ConfigureAwait(false);
+        string output = await process.StandardOutput.ReadToEndAsync().WaitAsync(WaitTimeout).ConfigureAwait(false);
+        output += await errors.WaitAsync(WaitTimeout).ConfigureAwait(false);
+        await process.WaitForExitAsync().WaitAsync(WaitTimeout).ConfigureAwait(false);
         return (process.ExitCode, output);
     }
 }

@@ -74,7 +74,8 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
     public Task Directly_connected_application_instances_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.Direct);
 
     [UpgradeFact]
-    public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() => ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
+    public Task Application_instances_connected_through_the_database_upgrade_and_roll_back_under_load() =>
+        ReplaceInstancesAsync(InstanceConnections.ThroughDatabase);
 
     /// <summary>Upgrades and rolls back all servers under load, and then confirms the upgrade.</summary>
     /// <param name="replace">

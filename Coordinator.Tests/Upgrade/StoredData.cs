@@ -75,9 +75,9 @@ internal static class StoredData
         }
     }
 
-    private static JsonNode WithoutTimes(string answer)
+    private static JsonNode WithoutTimes(string response)
     {
-        JsonNode node = JsonNode.Parse(answer)!;
+        JsonNode node = JsonNode.Parse(response)!;
         Remove(node);
         return node;
     }

@@ -50,9 +50,9 @@ public sealed class StoredDataTests
             long last = await NumberAsync("SELECT max(last_index) FROM coordinator.peer");
             using HttpResponseMessage confirmed = await Http.PostAsJsonAsync(new Uri(home.Address, "/v1/confirm-upgrade"), new { level = 10 });
             Assert.True(confirmed.IsSuccessStatusCode, await confirmed.Content.ReadAsStringAsync());
-            using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+            using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
             while (await NumberAsync("SELECT min(snapshot_index) FROM coordinator.peer") <= last)
-                await Task.Delay(20, patience.Token);
+                await Task.Delay(20, timeout.Token);
         });
         await RunAsync(async () =>
         {
@@ -137,8 +137,8 @@ public sealed class StoredDataTests
         using SiloHome home = new();
         await using SiloProcess silo = SiloProcess.Start(home, "--restore", StoredData.PathOf("embedded.snapshot"));
         await silo.ReadyAsync();
-        string[] answers = await File.ReadAllLinesAsync(StoredData.PathOf("embedded.answers"));
-        JsonNode saved = JsonNode.Parse(answers[Array.IndexOf(answers, "/v1/config?prefix=") + 1])!;
+        string[] responses = await File.ReadAllLinesAsync(StoredData.PathOf("embedded.answers"));
+        JsonNode saved = JsonNode.Parse(responses[Array.IndexOf(responses, "/v1/config?prefix=") + 1])!;
         // A session-bound key is deleted with its session, and no session survives a restore.
         string[] kept = [.. saved["entries"]!.AsArray().Where(entry => entry!["sessionId"] is null).Select(entry => entry!.ToJsonString())];
         JsonNode restored = JsonNode.Parse(await Http.GetStringAsync(new Uri(home.Address, "/v1/config?prefix=")))!;
@@ -166,7 +166,7 @@ public sealed class StoredDataTests
 
     private static async Task<JsonElement> GetAsync(Uri silo, string path)
     {
-        using JsonDocument answer = JsonDocument.Parse(await Http.GetStringAsync(new Uri(silo, path)));
-        return answer.RootElement.Clone();
+        using JsonDocument response = JsonDocument.Parse(await Http.GetStringAsync(new Uri(silo, path)));
+        return response.RootElement.Clone();
     }
 }

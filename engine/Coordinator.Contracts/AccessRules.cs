@@ -100,7 +100,9 @@ public static class AccessRules
     /// This check must not run when a log entry is applied, because existing logs can contain tokens with later times.
     /// </remarks>
     internal static (ErrorCode, string)? CheckTimes(CreateAccessToken? create) =>
-        Math.Max(create?.CreatedUnixMs ?? 0, create?.ExpiresUnixMs ?? 0) > UnixMsMax ? Invalid("The creation and expiration times of an access token must not be later than the year 9999.") : null;
+        Math.Max(create?.CreatedUnixMs ?? 0, create?.ExpiresUnixMs ?? 0) > UnixMsMax
+            ? Invalid("The creation and expiration times of an access token must not be later than the year 9999.")
+            : null;
 
     private static (ErrorCode, string)? CheckGrants(AccessRole role)
     {

@@ -59,7 +59,8 @@ public static class ClusterRules
             return Invalid("The report has a missing or overlong instance ID, or too many labels, checks or rollouts.");
         }
         IEnumerable<string> texts =
-            [report.Instance, report.Name, .. report.Labels, .. report.Checked.Select(one => one.Id), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
+            [report.Instance, report.Name, .. report.Labels,
+                .. report.Checked.Select(one => one.Id), .. report.Releases.SelectMany(one => new[] { one.Id, one.Key })];
         return texts.Select(ResourceName.LabelProblem).FirstOrDefault(found => found is not null) is { } label
             ? Invalid(label)
             : report.Checked.Select(one => one.Problem).Concat(report.Releases.Select(one => one.Problem)).Any(text => text.Length > ProblemCharactersMax)

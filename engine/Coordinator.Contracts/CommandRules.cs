@@ -96,11 +96,11 @@ public static partial class CommandRules
             or Command.OperationOneofCase.ChangePeers
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState
             ? Invalid($"Clients cannot send {command.OperationCase} commands.")
-            : Check(command) ?? CheckAnswered(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
+            : Check(command) ?? CheckCompleted(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
 
     // A client cannot have received the response to a request that it has not sent yet. Trusting such an acknowledgment
     // would discard results that are still needed.
-    private static (ErrorCode, string)? CheckAnswered(Command command) => command.AnsweredBelow <= command.RequestId
+    private static (ErrorCode, string)? CheckCompleted(Command command) => command.AnsweredBelow <= command.RequestId
         ? null
         : Invalid("A request can acknowledge only the responses to earlier requests, and must include its own request ID to do so.");
 

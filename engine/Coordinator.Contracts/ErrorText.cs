@@ -37,7 +37,9 @@ public static class ErrorText
         ErrorCode.SiloUnreachable => "The server is unreachable or not ready. Try again later.",
         ErrorCode.QuorumAtRisk => "The change would put the quorum at risk because too few of the resulting voters are responding.",
         ErrorCode.ReplicaBehind => "This replica is behind the state that the caller has already seen. Try again, or use another server.",
-        ErrorCode.RolledBack => "The caller has seen a later state than the group has. Either a database was rolled back, or the caller's position is from another cluster or group.",
+        ErrorCode.RolledBack =>
+            "The caller has seen a later state than the group has. Either a database was rolled back, "
+            + "or the caller's position is from another cluster or group.",
         ErrorCode.TooManyWatches => "The maximum number of open watches has been reached. Close a watch first.",
         ErrorCode.Compacted => "The revision has been compacted and is no longer available.",
         ErrorCode.RevisionInFuture => "The revision is later than the group's current revision.",
@@ -58,14 +60,16 @@ public static class ErrorText
         ErrorCode.SnapshotInProgress => "This server is already sending a snapshot to another caller. Try again later.",
         ErrorCode.MemberNotUpgraded => "The request requires a higher feature level. Upgrade all servers, then confirm the upgrade.",
         ErrorCode.GrantsHeldBack =>
-            "The group was restored or its database lost changes. It grants no locks during a grace period, so that former holders can detect the loss. Wait, or try again later.",
+            "The group was restored or its database lost changes. It grants no locks during a grace period, so that former holders can detect the loss. "
+            + "Wait, or try again later.",
         ErrorCode.JobNotFound => "The job does not exist. It was never registered, or it was removed.",
         ErrorCode.JobInUse => "The job is running, or running instances define it and would register it again.",
         ErrorCode.JobPaused => "The job is paused.",
         ErrorCode.RunNotDue => "The run is not due yet according to the leader's clock, or its retry delay has not elapsed.",
         ErrorCode.RunAlreadyStarted => "This run of the job, or a later run, has already been started.",
         ErrorCode.ScheduleReplaced => "The job's schedule has been replaced by another schedule.",
-        ErrorCode.TooManyJobs => "The group has reached the maximum number of jobs and all are in use, or this session has registered the maximum number of jobs.",
+        ErrorCode.TooManyJobs =>
+            "The group has reached the maximum number of jobs and all are in use, or this session has registered the maximum number of jobs.",
         ErrorCode.ReleaseNotFound => "There is no rollout for these settings.",
         ErrorCode.ReleaseRefused => "An instance rejected these settings.",
         ErrorCode.ReleaseNotChecked => "No instance has validated these settings.",

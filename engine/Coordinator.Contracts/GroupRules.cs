@@ -49,12 +49,17 @@ public static class GroupRules
                 first ??= (known, name.Text);
                 if (first.Value.Group != known)
                 {
-                    return Spans($"\"{first.Value.Text}\" belongs to group {first.Value.Group} and \"{name.Text}\" to group {known}, but all names in a request must belong to one group. Names with the same first segment (up to the first '/') are in the same group.");
+                    return Spans(
+                        $"\"{first.Value.Text}\" belongs to group {first.Value.Group} and \"{name.Text}\" to group {known}, "
+                        + $"but all names in a request must belong to one group. "
+                        + $"Names with the same first segment (up to the first '/') are in the same group.");
                 }
             }
             else if (name.HasToBeWhole)
             {
-                return Spans($"Names that start with \"{name.Text}\" span several groups, and the request applies to all of them. Use a prefix that includes the whole first segment and its '/'.");
+                return Spans(
+                    $"Names that start with \"{name.Text}\" span several groups, and the request applies to all of them. "
+                    + $"Use a prefix that includes the whole first segment and its '/'.");
             }
             else
             {
@@ -65,9 +70,13 @@ public static class GroupRules
         {
             ({ } one, null) => new GroupRoute(one.Group, null),
             ({ } one, { } given) when one.Group == given => new GroupRoute(given, null),
-            ({ } one, { } given) => Spans($"\"{one.Text}\" belongs to group {one.Group}, but the request or its session specifies group {given}. A session can be used only with names of its own group."),
+            ({ } one, { } given) =>
+                Spans($"\"{one.Text}\" belongs to group {one.Group}, but the request or its session specifies group {given}. "
+                    + $"A session can be used only with names of its own group."),
             (null, { } given) => new GroupRoute(given, null),
-            _ when open is not null => Spans($"Names that start with \"{open}\" span several groups. Use a prefix that includes the whole first segment and its '/', or specify \"group\" and query each group."),
+            _ when open is not null =>
+                Spans($"Names that start with \"{open}\" span several groups. Use a prefix that includes the whole first segment and its '/', "
+                    + $"or specify \"group\" and query each group."),
             _ => new GroupRoute(0, (ErrorCode.InvalidRequest,
                 $"The request contains no name that identifies one of the {groups} groups. Specify \"group\", from 0 to {groups - 1}.")),
         };

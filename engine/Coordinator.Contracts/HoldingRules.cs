@@ -94,7 +94,8 @@ internal static class HoldingRules
         if (isCounted ? permits < 1 || permits > limit || limit > Limits.PermitsMax : permits != 0 || limit != 0)
         {
             return (ErrorCode.InvalidPermits, isCounted
-                ? $"Cannot acquire {permits} of {limit} permits. The limit must be between 1 and {Limits.PermitsMax}, and the permit count must be between 1 and the limit."
+                ? $"Cannot acquire {permits} of {limit} permits. The limit must be between 1 and {Limits.PermitsMax}, "
+                    + $"and the permit count must be between 1 and the limit."
                 : $"A resource of kind {kind} cannot have permits or a limit.");
         }
 

@@ -24,8 +24,8 @@ internal static partial class HostLog
     {
         switch (warning)
         {
-            case ReplicaWarning.FollowerSilent silent:
-                FollowerSilent(log, peer, silent.Peer.Value, silent.SilentUs / 1_000);
+            case ReplicaWarning.FollowerSilent unresponsive:
+                FollowerSilent(log, peer, unresponsive.Peer.Value, unresponsive.SilentUs / 1_000);
                 break;
             case ReplicaWarning.FollowerHeardAgain again:
                 FollowerHeardAgain(log, peer, again.Peer.Value);
@@ -93,7 +93,8 @@ internal static partial class HostLog
     public static partial void ReplacementWaits(ILogger log, int group, Exception problem);
 
     [LoggerMessage(3014, LogLevel.Error,
-        "Peer {Peer} is the leader, and the states of its voters differ without a majority for any state. Restore the group, or remove the peer whose state you know to be wrong")]
+        "Peer {Peer} is the leader, and the states of its voters differ without a majority for any state. "
+        + "Restore the group, or remove the peer whose state you know to be wrong")]
     public static partial void StateDisputed(ILogger log, PeerKey peer);
 
     [LoggerMessage(3025, LogLevel.Information, "Peer {Peer} caught up and was promoted to voter")]
@@ -106,7 +107,8 @@ internal static partial class HostLog
     public static partial void PeerLeaves(ILogger log, PeerKey peer);
 
     [LoggerMessage(3024, LogLevel.Critical,
-        "A caller has seen log index {Seen}, but group {Group} is at index {Index}. Either a database was rolled back, or the caller's index belongs to another cluster or group")]
+        "A caller has seen log index {Seen}, but group {Group} is at index {Index}. Either a database was rolled back, "
+        + "or the caller's index belongs to another cluster or group")]
     public static partial void CallerHasSeenMore(ILogger log, int group, long seen, long index);
 
     [LoggerMessage(3008, LogLevel.Information, "Activated {Peers} peers of {Groups} groups")]
@@ -120,7 +122,8 @@ internal static partial class HostLog
     private static partial void FollowerHeardAgain(ILogger log, string peer, long follower);
 
     [LoggerMessage(3012, LogLevel.Warning,
-        "Leader {Peer} sent no heartbeat for {IntervalMs} ms because its machine or process stalled. Followers elect a new leader after {ElectionTimeoutMs} ms")]
+        "Leader {Peer} sent no heartbeat for {IntervalMs} ms because its machine or process stalled. "
+        + "Followers elect a new leader after {ElectionTimeoutMs} ms")]
     private static partial void HeartbeatLate(ILogger log, string peer, long intervalMs, long electionTimeoutMs);
 
     [LoggerMessage(3013, LogLevel.Warning,
@@ -128,7 +131,8 @@ internal static partial class HostLog
     private static partial void StorageStalled(ILogger log, string peer, long stalledMs);
 
     [LoggerMessage(3016, LogLevel.Warning,
-        "Leader {Peer} found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. The clock of this leader or of an earlier leader is wrong")]
+        "Leader {Peer} found job {Job} waiting for a time {AheadS} s ahead of its clock and ended the wait. "
+        + "The clock of this leader or of an earlier leader is wrong")]
     private static partial void JobAhead(ILogger log, string peer, string job, long aheadS);
 
     [LoggerMessage(3030, LogLevel.Information, "This server joined cluster {Cluster} with {Peers} peers, one per group")]
@@ -138,7 +142,8 @@ internal static partial class HostLog
     public static partial void FoundingWaits(ILogger log, string why);
 
     [LoggerMessage(3032, LogLevel.Critical,
-        "Server {Silo} has lost its peer {Peer}, because the storage ID in its database differs from the one in the membership. The server now forwards requests to the other servers")]
+        "Server {Silo} has lost its peer {Peer}, because the storage ID in its database differs from the one in the membership. "
+        + "The server now forwards requests to the other servers")]
     public static partial void PeerIsLost(ILogger log, string silo, PeerKey peer);
 
     [LoggerMessage(3034, LogLevel.Warning, "Failed to create peer {Peer}")]
@@ -151,11 +156,14 @@ internal static partial class HostLog
     public static partial void ForeignEnvelope(ILogger log, string silo, PeerKey peer, string owner);
 
     [LoggerMessage(3040, LogLevel.Critical,
-        "The database of peer {Peer} was rolled back, and the peer no longer participates in its group: {Why} Replace it with a new peer. If all databases of the group were restored, create a new cluster from them (see docs/backup.md, \"All databases were restored\")")]
+        "The database of peer {Peer} was rolled back, and the peer no longer participates in its group: {Why} Replace it with a new peer. "
+        + "If all databases of the group were restored, create a new cluster from them (see docs/backup.md, \"All databases were restored\")")]
     public static partial void StorageWentBack(ILogger log, PeerKey peer, string why);
 
     [LoggerMessage(3046, LogLevel.Warning,
-        "Coordinator:TrustStorage is set, so this start skips the check for rolled-back databases. If all databases were restored, tokens and locks will be issued twice unless you block clients, save the groups and restore them as a new cluster (see docs/backup.md, \"All databases were restored\"). Remove the option before the next start")]
+        "Coordinator:TrustStorage is set, so this start skips the check for rolled-back databases. "
+        + "If all databases were restored, tokens and locks will be issued twice unless you block clients, save the groups and "
+        + "restore them as a new cluster (see docs/backup.md, \"All databases were restored\"). Remove the option before the next start")]
     public static partial void StorageTrusted(ILogger log);
 
     [LoggerMessage(3047, LogLevel.Error, "{Lost} of {Groups} groups have no quorum and cannot grant locks or change settings. Missing peers: {Missing}")]
@@ -165,7 +173,8 @@ internal static partial class HostLog
     public static partial void QuorumRegained(ILogger log, TimeSpan duration);
 
     [LoggerMessage(3049, LogLevel.Error,
-        "The database may have lost its latest changes. {Why} All locks and leases have ended, and none is granted for {HoldBack} so that former holders can detect the loss. Check whether the latest changes to settings are present")]
+        "The database may have lost its latest changes. {Why} All locks and leases have ended, and none is granted for {HoldBack} "
+        + "so that former holders can detect the loss. Check whether the latest changes to settings are present")]
     public static partial void StorageRenewed(ILogger log, string why, TimeSpan holdBack);
 
     [LoggerMessage(3041, LogLevel.Error,

@@ -49,7 +49,7 @@ public sealed record ConfState
         if (new MembershipChanger(tracker, lastIndex: 0).Restore(this) is MembershipOutcome.Changed present)
             tracker.Switch(present.Configuration, present.Peers);
         MembershipOutcome outcome = new MembershipChanger(tracker, lastIndex: 0).Apply(change);
-        refusal = (outcome as MembershipOutcome.Refused)?.Reason.ToString();
+        refusal = (outcome as MembershipOutcome.Rejected)?.Reason.ToString();
         return (outcome as MembershipOutcome.Changed)?.Configuration.ToConfState();
     }
 

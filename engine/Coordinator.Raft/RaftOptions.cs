@@ -110,41 +110,42 @@ public sealed record RaftOptions
     /// <exception cref="ArgumentException">An option is out of range.</exception>
     public IReadOnlyList<string> Validate()
     {
-        Refuse(Id.IsNone || Id.IsLocalThread, nameof(Id), Id, "must identify a peer");
-        Refuse(Storage is null, nameof(Storage), "null", "must be set");
-        Refuse(HeartbeatTicks <= 0, nameof(HeartbeatTicks), HeartbeatTicks, "must be at least 1");
-        Refuse(ElectionTicks <= HeartbeatTicks, nameof(ElectionTicks), ElectionTicks, "must be greater than HeartbeatTicks");
-        Refuse(ElectionTicks > 1_000_000, nameof(ElectionTicks), ElectionTicks, "must be at most 1000000");
-        Refuse(Applied < 0, nameof(Applied), Applied, "must not be negative");
-        Refuse(MaxMessageBytes < 0, nameof(MaxMessageBytes), MaxMessageBytes, "must not be negative");
-        Refuse(
+        Reject(Id.IsNone || Id.IsLocalThread, nameof(Id), Id, "must identify a peer");
+        Reject(Storage is null, nameof(Storage), "null", "must be set");
+        Reject(HeartbeatTicks <= 0, nameof(HeartbeatTicks), HeartbeatTicks, "must be at least 1");
+        Reject(ElectionTicks <= HeartbeatTicks, nameof(ElectionTicks), ElectionTicks, "must be greater than HeartbeatTicks");
+        Reject(ElectionTicks > 1_000_000, nameof(ElectionTicks), ElectionTicks, "must be at most 1000000");
+        Reject(Applied < 0, nameof(Applied), Applied, "must not be negative");
+        Reject(MaxMessageBytes < 0, nameof(MaxMessageBytes), MaxMessageBytes, "must not be negative");
+        Reject(
             MaxCommittedBytesPerReady < 0,
             nameof(MaxCommittedBytesPerReady),
             MaxCommittedBytesPerReady,
             "must not be negative");
-        Refuse(MaxUncommittedBytes < 0, nameof(MaxUncommittedBytes), MaxUncommittedBytes, "must not be negative");
-        Refuse(MaxInflightMessages <= 0, nameof(MaxInflightMessages), MaxInflightMessages, "must be at least 1");
-        Refuse(
+        Reject(MaxUncommittedBytes < 0, nameof(MaxUncommittedBytes), MaxUncommittedBytes, "must not be negative");
+        Reject(MaxInflightMessages <= 0, nameof(MaxInflightMessages), MaxInflightMessages, "must be at least 1");
+        Reject(
             MaxInflightBytes != 0 && MaxInflightBytes < MaxMessageBytes,
             nameof(MaxInflightBytes),
             MaxInflightBytes,
             "must be 0 (no limit) or at least MaxMessageBytes");
-        Refuse(
+        Reject(
             ReadOnlyOption == ReadOnlyOption.LeaseBased && !CheckQuorum,
             nameof(ReadOnlyOption),
             ReadOnlyOption,
             "requires CheckQuorum, because a partitioned leader would otherwise keep its lease");
-        Refuse(
+        Reject(
             ApplyBeforeOwnWrite && !AsyncStorageWrites,
             nameof(ApplyBeforeOwnWrite),
             ApplyBeforeOwnWrite,
             "requires AsyncStorageWrites");
         return HeartbeatTicks > 0.8 * ElectionTicks
-            ? [$"HeartbeatTicks ({HeartbeatTicks}) is more than 80% of ElectionTicks ({ElectionTicks}), so one late heartbeat starts an election. Lower HeartbeatTicks or raise ElectionTicks."]
+            ? [$"HeartbeatTicks ({HeartbeatTicks}) is more than 80% of ElectionTicks ({ElectionTicks}), so one late heartbeat starts an election. "
+                + $"Lower HeartbeatTicks or raise ElectionTicks."]
             : [];
     }
 
-    private static void Refuse(bool wrong, string option, object value, string rule)
+    private static void Reject(bool wrong, string option, object value, string rule)
     {
         if (wrong)
         {

@@ -33,11 +33,11 @@ public sealed class ReplicaMachine
     private readonly LeaderWarnings _warnings;
     private readonly StateComparison _comparison;
     private readonly ReplicaSnapshots _snapshots;
-    private readonly CommandAnswers _commands;
+    private readonly CommandResponses _commands;
     private readonly Proposer _proposer;
     private readonly FeatureLevelRaises _raises;
-    private readonly ReadAnswers _reads;
-    private readonly WatchAnswers _watches;
+    private readonly ReadResponses _reads;
+    private readonly WatchResponses _watches;
     private readonly EntryApplier _applier;
     private readonly IncomingMessages _incoming;
     private readonly OutgoingMessages _outgoing;
@@ -80,12 +80,12 @@ public sealed class ReplicaMachine
         _warnings = new LeaderWarnings(_replica, _peers);
         _comparison = new StateComparison(_replica, _peers, checks, _time);
         _snapshots = new ReplicaSnapshots(_replica, _peers);
-        _commands = new CommandAnswers(_replica, _time);
+        _commands = new CommandResponses(_replica, _time);
         _raises = new FeatureLevelRaises(_replica, _peers, _commands);
         var peerChanges = new PeerChangeRequests(_replica, _peers, _quiescence, _commands);
         _proposer = new Proposer(_replica, _time, _commands, new CommandChecks(_replica, _commands), _transfer, peerChanges, _raises);
-        _watches = new WatchAnswers(_replica, rounds, _quiescence, _time);
-        _reads = new ReadAnswers(_replica, rounds, _epochs, _time, _snapshots, _watches);
+        _watches = new WatchResponses(_replica, rounds, _quiescence, _time);
+        _reads = new ReadResponses(_replica, rounds, _epochs, _time, _snapshots, _watches);
         _service = new ReplicaService(_replica, _quiescence, _time, _history, _commands, _proposer, _reads, _watches);
         _applier = new EntryApplier(_replica, _service, _history, _comparison, _quiescence, _commands, _watches);
         _incoming = new IncomingMessages(_replica, _service, _peers, _history, _epochs, _quiescence, _time, _commands, DrainRaft);
@@ -182,13 +182,13 @@ public sealed class ReplicaMachine
         }
         else
         {
-            _proposer.Refuse();
+            _proposer.Reject();
         }
         _service.DropWorkIfTakenOut();
         _reads.ServeBehind();
         _watches.ServeChanged();
         _commands.FailOverdue();
-        _reads.RefuseOverdue();
+        _reads.RejectOverdue();
         _watches.EndTurn();
         _quiescence.EndTurn(IsIdle() && _epochs.IsIdle);
         _quiescence.CallOthers();
@@ -334,7 +334,7 @@ public sealed class ReplicaMachine
         _reads.Submit(ticket);
     }
 
-    /// <inheritdoc cref="WatchAnswers.Submit"/>
+    /// <inheritdoc cref="WatchResponses.Submit"/>
     public void Submit(WatchTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
@@ -376,7 +376,7 @@ public sealed class ReplicaMachine
         }
         _epochs.WriteConfirmed();
         if (_replica.Writes.IsSwitching)
-            _snapshots.KeepWhatFollowersNeed();
+            _snapshots.RetainEntriesForFollowers();
         if (_outgoing.WriteCommitted() is { } switched)
             _applier.Installed(switched);
         _outgoing.Release();
@@ -393,7 +393,8 @@ public sealed class ReplicaMachine
         if (stored == own && _epochs.ExpectedEpoch == own)
             _epochs.ReadConfirmed();
         else if (stored > own)
-            Halt(ServiceState.Stopped, $"Activation {stored} has taken over from activation {own}, because another server uses this database. Stop one of the servers.");
+            Halt(ServiceState.Stopped,
+                $"Activation {stored} has taken over from activation {own}, because another server uses this database. Stop one of the servers.");
         else if (stored is null)
             Halt(ServiceState.Quarantined, "The peer's database row is missing. The peer can rejoin only with a new peer ID.");
         else
@@ -433,8 +434,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Resumes after a reactivation (safety rule 4). The hard state and the log are reloaded from storage, and the applied
-    /// state is retained.
+    /// Resumes after a reactivation (safety rule 4). The hard state and the log are reloaded from storage, and the
+    /// applied state is retained.
     /// </summary>
     public void Reactivated(LoadedPeer loaded)
     {
@@ -461,7 +462,7 @@ public sealed class ReplicaMachine
         if (Service != ServiceState.Comparing || mark.Epoch != _replica.Stored.Epoch)
             return;
         _service.Run();
-        if (_elections.IsPutOff)
+        if (_elections.IsDeferred)
             Campaign();
         foreach (Envelope envelope in _history.TakeHeld())
             Receive(envelope);
@@ -508,11 +509,11 @@ public sealed class ReplicaMachine
 
     // A quiesced (idle) leader receives no responses from its followers. It still counts as serving, because it wakes
     // for the next request.
-    private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || IsAnswered);
+    private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || IsCompleted);
 
     // Both a quorum and the database must have responded recently. If the database is stalled, it cannot confirm this
     // activation's epoch, so neither reads nor writes can complete.
-    private bool IsAnswered => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
+    private bool IsCompleted => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
         && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs;
 
     private void Tick()
@@ -548,13 +549,13 @@ public sealed class ReplicaMachine
     /// Returns whether the replica has no current or scheduled work. Epoch checks do not count as work.
     /// </summary>
     private bool IsIdle() => Service == ServiceState.Running && State.NextDueUs == long.MaxValue
-        && IsLogSettled() && NobodyWaits() && _history.IsIdle;
+        && IsLogSettled() && HasNoPendingRequests() && _history.IsIdle;
 
     private bool IsLogSettled() => Raft.CommitIndex == Raft.LastIndex && Raft.AppliedIndex == Raft.LastIndex
         && State.AppliedIndex == Raft.LastIndex && !Raft.HasReady
         && _replica.Writes.IsIdle && _replica.Writes.StoredCommitIndex == Raft.CommitIndex && _replica.Activation.Snapshots.IsIdle;
 
-    private bool NobodyWaits() => _proposer.IsEmpty && _commands.IsEmpty && _reads.IsEmpty && _watches.OpenCount == 0;
+    private bool HasNoPendingRequests() => _proposer.IsEmpty && _commands.IsEmpty && _reads.IsEmpty && _watches.OpenCount == 0;
 
     private void BeginStorageWork()
     {
@@ -599,11 +600,11 @@ public sealed class ReplicaMachine
     private void RoleChanged(SoftState soft)
     {
         _replica.Effects.LeadershipChanged = true;
-        _quiescence.BeginAnew();
+        _quiescence.Restart();
         if (soft.State != RaftState.Leader)
         {
             _time.Stop();
-            _reads.RefuseUnconfirmed();
+            _reads.RejectUnconfirmed();
         }
         else if (!_time.IsRunning)
         {
@@ -615,11 +616,11 @@ public sealed class ReplicaMachine
     {
         _peers.Elected();
         _time.Start();
-        _reads.BeginAnew();
-        _proposer.BeginAnew();
-        _comparison.BeginAnew();
+        _reads.Restart();
+        _proposer.Restart();
+        _comparison.Restart();
         _snapshots.ForgetSent();
         _warnings.Reset();
-        _commands.FailWhatLogLacks();
+        _commands.FailCommandsMissingFromLog();
     }
 }

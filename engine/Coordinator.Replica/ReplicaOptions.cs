@@ -89,7 +89,7 @@ public sealed record ReplicaOptions
     /// <summary>
     /// The snapshot size that determines how often snapshots are written. A snapshot of up to this size is written
     /// every <see cref="SnapshotEntries"/> entries. A snapshot that is n times as large is written after n times as
-    /// many entries, where n is at most <see cref="SnapshotStretchMax"/>.
+    /// many entries, where n is at most <see cref="MaxSnapshotStretch"/>.
     /// </summary>
     internal const long SmallSnapshotBytes = 8 * 1024 * 1024;
 
@@ -97,7 +97,7 @@ public sealed record ReplicaOptions
     /// The maximum factor by which a large state can lengthen the interval between snapshots. It limits the number of
     /// entries that a restart must replay, and the size of the in-memory log.
     /// </summary>
-    internal const long SnapshotStretchMax = 4;
+    internal const long MaxSnapshotStretch = 4;
 
     /// <summary>The number of applied entries after which a new snapshot is due, unless the state is large.</summary>
     public long SnapshotEntries { get; init; } = 50_000;
@@ -188,8 +188,8 @@ public sealed record ReplicaOptions
     public long SnapshotTimeoutUs { get; init; } = 30_000_000;
 
     /// <summary>
-    /// The highest feature level that this version can apply (safety rule 25). A lower value is used only to emulate an older
-    /// version.
+    /// The highest feature level that this version can apply (safety rule 25). A lower value is used only to emulate an
+    /// older version.
     /// </summary>
     public int SupportedLevel { get; init; } = FeatureLevels.Known;
 

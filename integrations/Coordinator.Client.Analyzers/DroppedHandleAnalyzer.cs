@@ -23,7 +23,8 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
     private static readonly DiagnosticDescriptor LeftToWait = new(
         "COORD002",
         "Do not use WaitAsync to time out an acquire call",
-        "{0} keeps waiting after WaitAsync times out, so it can acquire a handle that is never disposed. Pass the timeout or the cancellation token to {0} instead.",
+        "{0} keeps waiting after WaitAsync times out, so it can acquire a handle that is never disposed. "
+        + "Pass the timeout or the cancellation token to {0} instead.",
         "Reliability",
         DiagnosticSeverity.Warning,
         isEnabledByDefault: true);
@@ -51,7 +52,7 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
         IInvocationOperation acquire = (IInvocationOperation)context.Operation;
         if (!handles.Any(handle => SymbolEqualityComparer.Default.Equals(handle.ContainingAssembly, acquire.TargetMethod.ContainingAssembly))
             || acquire.TargetMethod.ReturnType is not INamedTypeSymbol { TypeArguments.Length: 1 } task
-            || !IsHandle(task.TypeArguments[0], handles) || IsLeftToOthers(acquire))
+            || !IsHandle(task.TypeArguments[0], handles) || IsManuallyRenewed(acquire))
         {
             return;
         }
@@ -83,7 +84,7 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
     /// Returns whether the call acquires a lease without automatic renewal, which other processes can manage by its
     /// name and ID.
     /// </summary>
-    private static bool IsLeftToOthers(IInvocationOperation acquire) => acquire.Arguments.Any(
+    private static bool IsManuallyRenewed(IInvocationOperation acquire) => acquire.Arguments.Any(
         argument => argument is { Parameter.Name: "renews", Value.ConstantValue: { HasValue: true, Value: false } });
 
     /// <summary>
@@ -102,7 +103,7 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
         IExpressionStatementOperation => true,
         ISimpleAssignmentOperation { Target: IDiscardOperation, Parent: IExpressionStatementOperation } => true,
         IVariableInitializerOperation { Parent: IVariableDeclaratorOperation declarator } =>
-            value is not IInvocationOperation && !IsUsing(declarator) && IsOnlyLookedAt(declarator),
+            value is not IInvocationOperation && !IsUsing(declarator) && IsOnlyRead(declarator),
         _ => false,
     };
 
@@ -119,7 +120,7 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
     /// <summary>
     /// Returns whether the variable is only read, and is never released, returned or passed to other code.
     /// </summary>
-    private static bool IsOnlyLookedAt(IVariableDeclaratorOperation declarator)
+    private static bool IsOnlyRead(IVariableDeclaratorOperation declarator)
     {
         IOperation root = declarator;
         while (root.Parent is { } parent)

@@ -54,7 +54,7 @@ public static class CoordinatorGrainExtensions
     /// wait is shorter.
     /// </param>
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
-        Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.Patience : OpenCalls.Patience / 10);
+        Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.WaitTimeout : OpenCalls.WaitTimeout / 10);
 
     /// <summary>Registers a check for whether grain calls are possible.</summary>
     /// <param name="reaches">

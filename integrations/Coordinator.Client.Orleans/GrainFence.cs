@@ -12,12 +12,12 @@ namespace Coordinator.Client.Orleans;
 /// </summary>
 internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipant
 {
-    private static readonly TimeSpan ReleasePatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Grain _grain;
     private readonly Func<IGrainFactory> _grains;
     private readonly Func<string> _name;
-    private readonly Func<TimeSpan> _patience;
+    private readonly Func<TimeSpan> _timeout;
     private LockHandle? _lock;
     private Task<bool?> _isHeldInLog = Task.FromResult<bool?>(true);
     private CancellationTokenRegistration _lost;
@@ -27,9 +27,9 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     /// Initializes the instance and subscribes it to the grain's lifecycle. It is called from the grain's constructor,
     /// so the delegates are not evaluated until activation starts.
     /// </summary>
-    public GrainFence(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> patience)
+    public GrainFence(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> timeout)
     {
-        (_grain, _grains, _name, _patience) = (grain, grains, name, patience);
+        (_grain, _grains, _name, _timeout) = (grain, grains, name, timeout);
         // A grain that a test constructs directly has no lifecycle.
         if (grain.GrainContext?.ObservableLifecycle is not { } lifecycle)
             return;
@@ -51,7 +51,7 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         IGrainContext context = _grain.GrainContext;
         string name = _name();
         _lock = await _grains().GetCoordinator().Locks.AcquireAsync(
-            name, new AcquireOptions { Wait = _patience(), Label = context.Address.ToString() }, cancellationToken)
+            name, new AcquireOptions { Wait = _timeout(), Label = context.Address.ToString() }, cancellationToken)
             .ConfigureAwait(true);
         _lost = _lock.LostToken.UnsafeRegister(_ => End($"The lock {name} was lost."), null);
     }
@@ -66,8 +66,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         {
             // If no silo can confirm the release, as when the last silo stops, the end of the session releases the
             // lock.
-            TimeSpan patience = _grains().ReachesOthers() ? ReleasePatience : TimeSpan.Zero;
-            await held.ReleaseAsync(cancellationToken).WaitAsync(patience, CancellationToken.None)
+            TimeSpan timeout = _grains().ReachesOthers() ? ReleaseTimeout : TimeSpan.Zero;
+            await held.ReleaseAsync(cancellationToken).WaitAsync(timeout, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         }
     }

@@ -21,7 +21,7 @@ internal static class CommandTree
         // A missing subcommand prints the full help. Other usage errors print one line.
         if (parsed.Action is ParseErrorAction && (parsed.UnmatchedTokens.Count > 0 || parsed.CommandResult.Command.Subcommands.Count == 0))
         {
-            await Console.Error.WriteLineAsync($"coordctl: {MistakeIn(parsed)}");
+            await Console.Error.WriteLineAsync($"coordctl: {DescribeUsageError(parsed)}");
             return runs ? ExitCode.NotRun : ExitCode.Usage;
         }
         try
@@ -43,28 +43,34 @@ internal static class CommandTree
 
     internal static RootCommand Build(Signals signals)
     {
-        RootCommand root = new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
+        RootCommand root =
+            new("The Coordinator command-line tool. Exit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no server responded, 4 outcome unknown.");
         Connection.AddOptions(root);
         Output.AddOptions(root);
         Command[] commands =
         [
-            LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(), JobCommands.List(), JobCommands.Build(signals), HoldingCommands.Why(), HoldingCommands.Holders(), HeldCommand.Build(),
+            LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(),
+            JobCommands.List(), JobCommands.Build(signals), HoldingCommands.Why(), HoldingCommands.Holders(), HeldCommand.Build(),
             HoldingCommands.RequestRelease(), HoldingCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(), ClusterCommands.Sessions(),
-            PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(), HoldBackCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
-            OperatorCommands.Certificates(), AccessCommands.Build(), TokenCommands.Build(), AuditCommand.Build(), BenchCommand.Build(), CompletionCommand.Build(),
-            CompletionCommand.BuildAnswer(root),
+            PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
+            HoldBackCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),
+            OperatorCommands.Certificates(), AccessCommands.Build(),
+            TokenCommands.Build(), AuditCommand.Build(), BenchCommand.Build(), CompletionCommand.Build(),
+            CompletionCommand.BuildResponse(root),
         ];
         foreach (Command command in commands)
             root.Add(command);
         return root;
     }
 
-    private static string MistakeIn(ParseResult parsed)
+    private static string DescribeUsageError(ParseResult parsed)
     {
         string command = "";
         for (SymbolResult? at = parsed.CommandResult; at is CommandResult one; at = one.Parent)
             command = $"{(one.Parent is null ? "coordctl" : one.Command.Name)} {command}";
-        string mistake = parsed.UnmatchedTokens is [var word, ..] ? $"Unrecognized command or argument \"{word}\"." : string.Join(' ', parsed.Errors.Select(error => error.Message));
+        string mistake = parsed.UnmatchedTokens is [var word, ..]
+            ? $"Unrecognized command or argument \"{word}\"."
+            : string.Join(' ', parsed.Errors.Select(error => error.Message));
         return $"{mistake} Run \"{command}--help\" for usage.";
     }
 
@@ -73,12 +79,15 @@ internal static class CommandTree
         OperationCanceledException when signals.Stopping.IsCancellationRequested => (128 + 2, "stopped."),
         LockNotAcquiredException e => (ExitCode.NotAcquired, e.Message),
         // A server responded, so do not suggest checking the cluster's address.
-        CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e => (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
+        CoordinatorTimeoutException { Refusal: ErrorCode.NoQuorum } e =>
+            (ExitCode.Unreachable, $"{e.Message} Run \"coordctl status\" to see which peers are unavailable."),
         CoordinatorTimeoutException { Refusal: not null } e => (ExitCode.Unreachable, e.Message),
-        CoordinatorTimeoutException e => (ExitCode.Unreachable, $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {ClientEnvironment.EndpointsVariable}."),
+        CoordinatorTimeoutException e => (ExitCode.Unreachable,
+            $"{e.Message.TrimEnd('.')}. If the cluster has a different address, set it with --endpoint or {ClientEnvironment.EndpointsVariable}."),
         CoordinatorOutcomeUnknownException or CoordinatorException { Code: ErrorCode.OutcomeUnknown } => (ExitCode.Unknown, exception.Message),
         RevisionCompactedException { CompactedRevision: > 0 } e => (ExitCode.No, $"{e.Message} The oldest available revision is {e.CompactedRevision}."),
-        CoordinatorException { Code: ErrorCode.Unauthenticated } e => (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {ClientEnvironment.TokenVariable}."),
+        CoordinatorException { Code: ErrorCode.Unauthenticated } e =>
+            (ExitCode.No, $"{e.Message} Provide an access token with --token-file or {ClientEnvironment.TokenVariable}."),
         CoordinatorException e => (ExitCode.No, e.Message),
         StartupException e => (e.ExitCode == Coordinator.Peers.Startup.ExitCode.BadOptions ? ExitCode.Usage : ExitCode.No, e.Message),
         ArgumentException or FormatException or IOException or UnauthorizedAccessException => (ExitCode.Usage, exception.Message),

@@ -11,7 +11,9 @@ internal static class Connection
 {
     private static readonly Option<string[]> Endpoints = new("--endpoint", "-e", "--url")
     {
-        Description = $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} (comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
+        Description =
+            $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} "
+            + $"(comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
         HelpName = "url",
         Recursive = true,
     };
@@ -27,20 +29,22 @@ internal static class Connection
 
     private static readonly Option<string?> Authority = new("--ca")
     {
-        Description = $"The PEM file of the authority that signed the servers' certificates. The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
+        Description =
+            $"The PEM file of the authority that signed the servers' certificates. "
+            + $"The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
         HelpName = "file",
         Recursive = true,
     };
 
-    private static readonly Option<TimeSpan?> Patience = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
+    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
 
     public static void AddOptions(RootCommand root)
     {
-        Patience.Recursive = true;
+        WaitTimeout.Recursive = true;
         root.Add(Endpoints);
         root.Add(TokenFile);
         root.Add(Authority);
-        root.Add(Patience);
+        root.Add(WaitTimeout);
     }
 
     public static CoordinatorClient Open(ParseResult parsed, TimeSpan? ttl = null, ILoggerFactory? log = null)
@@ -76,7 +80,7 @@ internal static class Connection
             options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);
         }
         options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
-        options.RequestTimeout = parsed.GetValue(Patience) ?? options.RequestTimeout;
+        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? options.RequestTimeout;
         return options;
     }
 }

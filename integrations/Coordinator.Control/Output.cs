@@ -18,7 +18,7 @@ internal static class Output
     /// <summary>
     /// The minimum width to which a table column is truncated. Shorter names would be unrecognizable.
     /// </summary>
-    private const int CutMin = 8;
+    private const int MinCut = 8;
 
     private static readonly Option<bool> Json = new("--json") { Description = "Prints the output as JSON.", Recursive = true };
 
@@ -35,7 +35,7 @@ internal static class Output
     /// Replaces the console writer with one that throws on a broken pipe. .NET's writer ignores it, so a command with
     /// endless output would never exit.
     /// </summary>
-    public static void NoticeBrokenPipe()
+    public static void EnableBrokenPipeDetection()
     {
         if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
             return;
@@ -79,7 +79,8 @@ internal static class Output
         });
         if (Console.IsOutputRedirected)
             console.Profile.Width = WidthOfFiles;
-        console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows).Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
+        console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows)
+            .Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
     }
 
     /// <summary>
@@ -111,7 +112,7 @@ internal static class Output
         for (; surplus > 0 && words.Length > 0; surplus--)
         {
             int widest = words.MaxBy(i => widths[i]);
-            if (widths[widest] <= Math.Max(CutMin, columns[widest].Length))
+            if (widths[widest] <= Math.Max(MinCut, columns[widest].Length))
                 break;
             widths[widest]--;
         }

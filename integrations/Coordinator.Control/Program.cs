@@ -4,7 +4,7 @@ internal static class Program
 {
     private static Task<int> Main(string[] args)
     {
-        Output.NoticeBrokenPipe();
+        Output.EnableBrokenPipeDetection();
         return CommandTree.RunAsync(args);
     }
 }

@@ -24,7 +24,7 @@ internal sealed class Signals : IDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly PosixSignalRegistration[] _registrations;
     private readonly Lock _lock = new();
-    private readonly HashSet<StartedProcess> _told = [];
+    private readonly HashSet<StartedProcess> _reported = [];
     private ProcessFamily? _family;
     private int _process;
     private bool _hasEnded;
@@ -41,7 +41,7 @@ internal sealed class Signals : IDisposable
     public int Received => Volatile.Read(ref _received);
 
     /// <summary>Whether a signal was received from outside this process.</summary>
-    public bool HasCome => _last != 0;
+    public bool HasExternalSignal => _last != 0;
 
     /// <summary>
     /// Whether the last signal was SIGINT or SIGQUIT, which come from the keyboard. Other signals can come from a
@@ -78,9 +78,9 @@ internal sealed class Signals : IDisposable
             // meant to continue and are not waited for.
             if (Received == 0 || _family is null)
                 return [];
-            if (_family.Living(_told).Count > 0 || Stopwatch.GetElapsedTime(Volatile.Read(ref _lastAt)) < EndsWithin)
-                _told.UnionWith(_family.StartedBy(_process, _told));
-            return _family.Living(_told);
+            if (_family.Living(_reported).Count > 0 || Stopwatch.GetElapsedTime(Volatile.Read(ref _lastAt)) < EndsWithin)
+                _reported.UnionWith(_family.StartedBy(_process, _reported));
+            return _family.Living(_reported);
         }
     }
 
@@ -125,8 +125,8 @@ internal sealed class Signals : IDisposable
     // leaves its children running.
     private void Pass(ProcessFamily family, int number, bool isTyped)
     {
-        _told.UnionWith(family.StartedBy(_process, _told));
-        List<int> all = [.. family.Living(_told).Select(one => one.Id)];
+        _reported.UnionWith(family.StartedBy(_process, _reported));
+        List<int> all = [.. family.Living(_reported).Select(one => one.Id)];
         if (!_hasEnded)
             all.Insert(0, _process);
         // Send SIGTERM instead of a keyboard signal once the child process has exited, because the remaining processes

@@ -62,12 +62,12 @@ internal sealed class SiloApi : IDisposable
     public async Task<JsonObject> AskAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
     {
         long begun = Stopwatch.GetTimestamp();
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
-        patience.CancelAfter(_options.RequestTimeout);
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
+        timeout.CancelAfter(_options.RequestTimeout);
         string reason = "the request timed out";
         // Remember the last error response. If all servers fail, it is reported instead of a connection failure,
         // because it is more informative.
-        CoordinatorException? refused = null;
+        CoordinatorException? rejected = null;
         bool mayBeDone = false;
         while (Stopwatch.GetElapsedTime(begun) < _options.RequestTimeout)
         {
@@ -79,7 +79,7 @@ internal sealed class SiloApi : IDisposable
                 SentContent? change = method == HttpMethod.Get ? null : new SentContent(body?.ToJsonString() ?? "");
                 request.Content = change;
                 // Limit each attempt, so that an unresponsive server does not use up the time for the other servers.
-                using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
+                using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token);
                 if (isRepeatable)
                     turn.CancelAfter(_options.RequestTimeout / _options.Endpoints.Count);
                 try
@@ -88,12 +88,12 @@ internal sealed class SiloApi : IDisposable
                     string text = await response.Content.ReadAsStringAsync(turn.Token);
                     if (response.IsSuccessStatusCode)
                         return JsonNode.Parse(text) as JsonObject ?? throw new JsonException("The response is not a JSON object.");
-                    CoordinatorException refusal = RefusalOf(response.StatusCode, text);
+                    CoordinatorException rejection = RejectionOf(response.StatusCode, text);
                     if (response.StatusCode == HttpStatusCode.GatewayTimeout ? !isRepeatable : response.StatusCode != HttpStatusCode.ServiceUnavailable)
-                        throw refusal;
+                        throw rejection;
                     mayBeDone |= change is not null && response.StatusCode == HttpStatusCode.GatewayTimeout;
-                    reason = refusal.Message;
-                    refused = refusal.Code == ErrorCode.Internal ? refused : refusal;
+                    reason = rejection.Message;
+                    rejected = rejection.Code == ErrorCode.Internal ? rejected : rejection;
                 }
                 catch (HttpRequestException e)
                 {
@@ -109,22 +109,25 @@ internal sealed class SiloApi : IDisposable
                     throw new IOException($"{endpoint} returned an invalid response and does not appear to be a Coordinator server. {e.Message}", e);
                 }
                 if (mayBeDone && !isRepeatable)
-                    throw new CoordinatorOutcomeUnknownException($"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
+                    throw new CoordinatorOutcomeUnknownException(
+                        $"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
             }
             await Task.Delay(BetweenRounds, cancelled);
         }
         string silos = string.Join(", ", _options.Endpoints);
-        reason = refused is null ? reason : $"{refused.Code}. {refused.Message}".TrimEnd();
+        reason = rejected is null ? reason : $"{rejected.Code}. {rejected.Message}".TrimEnd();
         throw mayBeDone
-            ? new CoordinatorOutcomeUnknownException($"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
-            : new CoordinatorTimeoutException($"No server {(refused is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = refused?.Code };
+            ? new CoordinatorOutcomeUnknownException(
+                $"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
+            : new CoordinatorTimeoutException(
+                $"No server {(rejected is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = rejected?.Code };
     }
 
-    private static CoordinatorException RefusalOf(HttpStatusCode status, string problem)
+    private static CoordinatorException RejectionOf(HttpStatusCode status, string problem)
     {
         JsonNode? json = problem.StartsWith('{') ? JsonNode.Parse(problem) : null;
         return Enum.TryParse(json?["code"]?.GetValue<string>(), out ErrorCode code)
-            ? Refusal.Of(code, json?["detail"]?.GetValue<string>() ?? "")
+            ? Rejection.Of(code, json?["detail"]?.GetValue<string>() ?? "")
             // The response has no known error code, so it comes from a proxy or from a server that is still starting.
             : new CoordinatorException(
                 status == HttpStatusCode.GatewayTimeout ? ErrorCode.OutcomeUnknown : ErrorCode.Internal,

@@ -49,8 +49,10 @@ internal static partial class TimeText
             throw new FormatException($"{local:yyyy-MM-dd HH:mm} does not exist in {zone.Id} because the clocks were set forward.");
         if (zone.IsAmbiguousTime(local))
         {
-            string[] both = [.. zone.GetAmbiguousTimeOffsets(local).OrderDescending().Select(one => new DateTimeOffset(local, one).ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture))];
-            throw new FormatException($"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
+            string[] both = [.. zone.GetAmbiguousTimeOffsets(local).OrderDescending()
+                .Select(one => new DateTimeOffset(local, one).ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture))];
+            throw new FormatException(
+                $"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
         }
         return new ReadTime(new DateTimeOffset(local, zone.GetUtcOffset(local)), zone, IsMachines: named is null);
     }
@@ -94,7 +96,9 @@ internal static partial class TimeText
             if (offset.Groups["sign"].Length == 0)
                 return (TimeSpan.Zero, null);
             TimeSpan size = new(Number("hours"), Number("minutes"), 0);
-            return size.TotalHours <= 14 ? (offset.Groups["sign"].Value == "-" ? -size : size, null) : throw new FormatException($"A UTC offset of {size.TotalHours} hours is out of range.");
+            return size.TotalHours <= 14
+                ? (offset.Groups["sign"].Value == "-" ? -size : size, null)
+                : throw new FormatException($"A UTC offset of {size.TotalHours} hours is out of range.");
 
             int Number(string part) => offset.Groups[part].Success ? int.Parse(offset.Groups[part].ValueSpan, CultureInfo.InvariantCulture) : 0;
         }
@@ -114,7 +118,8 @@ internal static partial class TimeText
     private static partial Regex Ago();
 
     // Match a UTC offset only after a time of day, so that the "-20" in 2026-12-20 is not mistaken for an offset.
-    [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$", RegexOptions.IgnoreCase)]
+    [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$",
+        RegexOptions.IgnoreCase)]
     private static partial Regex Offset();
 }
 

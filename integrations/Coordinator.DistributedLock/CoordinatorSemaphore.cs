@@ -5,13 +5,13 @@ namespace Coordinator.DistributedLock;
 
 internal sealed class CoordinatorSemaphore(CoordinatorClient client, string name, int maxCount) : IDistributedSemaphore
 {
-    private const int PermitsMax = 1_000_000;
+    private const int MaxPermits = 1_000_000;
 
     private readonly AcquireForms<SemaphoreHandle, IDistributedSynchronizationHandle> _forms = new(
         (options, cancellationToken) =>
-            client.Semaphores.AcquireAsync(name, Math.Min(maxCount, PermitsMax), 1, options, cancellationToken),
+            client.Semaphores.AcquireAsync(name, Math.Min(maxCount, MaxPermits), 1, options, cancellationToken),
         (options, cancellationToken) =>
-            client.Semaphores.TryAcquireAsync(name, Math.Min(maxCount, PermitsMax), 1, options, cancellationToken),
+            client.Semaphores.TryAcquireAsync(name, Math.Min(maxCount, MaxPermits), 1, options, cancellationToken),
         holding => new SynchronizationHandle(holding));
 
     public string Name => name;

@@ -15,5 +15,6 @@ public static class DistributedLockExtensions
     /// <exception cref="ObjectDisposedException"><paramref name="handle"/> has been released.</exception>
     public static HoldingHandle GetHolding(this IDistributedSynchronizationHandle handle) => handle is IOwner owner
         ? owner.Holding
-        : throw new ArgumentException($"The handle of type {handle?.GetType()} has no fencing token because it was not created by a Coordinator provider.", nameof(handle));
+        : throw new ArgumentException(
+            $"The handle of type {handle?.GetType()} has no fencing token because it was not created by a Coordinator provider.", nameof(handle));
 }

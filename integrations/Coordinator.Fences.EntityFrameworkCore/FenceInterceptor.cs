@@ -249,7 +249,8 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     }
 
     private static object RequireTransaction(DbContext context) => TransactionOf(context) ?? throw new InvalidOperationException(
-        "Nothing was saved because there is no transaction in which to assert the lock. The fence scope began after SaveChanges, or an interceptor " + "changed AutoTransactionBehavior. Begin the scope before SaveChanges, or begin a transaction.");
+        "Nothing was saved because there is no transaction in which to assert the lock. The fence scope began after SaveChanges, or an interceptor "
+            + "changed AutoTransactionBehavior. Begin the scope before SaveChanges, or begin a transaction.");
 
     private static void Assert(DbContext context, FencedSave? save, HoldingHandle[] handles, object transaction)
     {

@@ -165,7 +165,8 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
         PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.InvalidSchemaName => new InvalidOperationException(
             $"The fences are not installed in the database. Call {nameof(NpgsqlFences.InstallFencesAsync)} first.", e),
         PostgresErrorCodes.NoActiveSqlTransaction => new InvalidOperationException(
-            "The fence cannot protect any writes because the connection is not in a transaction and is not enlisted in the ambient one. Check \"Enlist\" in the connection string.", e),
+            "The fence cannot protect any writes because the connection is not in a transaction and is not enlisted in the ambient one. "
+            + "Check \"Enlist\" in the connection string.", e),
         _ => null,
     };
 }

@@ -169,5 +169,6 @@ public static class CoordinatorResourceBuilderExtensions
     ];
 
     private static ParameterResource TokenFor(IDistributedApplicationBuilder builder, string name, IResourceBuilder<ParameterResource>? token) =>
-        token?.Resource ?? ParameterResourceBuilderExtensions.CreateDefaultPasswordParameter(builder, $"{name}-token", special: false, minLower: 1, minUpper: 1, minNumeric: 1);
+        token?.Resource ?? ParameterResourceBuilderExtensions.CreateDefaultPasswordParameter(
+            builder, $"{name}-token", special: false, minLower: 1, minUpper: 1, minNumeric: 1);
 }

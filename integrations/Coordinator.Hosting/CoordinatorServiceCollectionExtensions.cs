@@ -102,8 +102,8 @@ public static class CoordinatorServiceCollectionExtensions
         services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
         // An explicitly registered client replaces the client that was registered automatically because the
         // application's silo hosts Coordinator.
-        if (key is null && services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
-            services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
+        if (key is null && services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
+            services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
         if (key is null)
             services.TryAddSingleton(provider => Create(provider, name));
         else

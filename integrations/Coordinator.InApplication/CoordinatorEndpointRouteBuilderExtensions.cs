@@ -32,7 +32,8 @@ public static class CoordinatorEndpointRouteBuilderExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(pattern);
         InstanceSilo silo = endpoints.ServiceProvider.GetService<InstanceSilo>()
-            ?? throw new InvalidOperationException("MapCoordinator requires Coordinator's services. Call builder.AddCoordinator before you build the application.");
+            ?? throw new InvalidOperationException(
+                "MapCoordinator requires Coordinator's services. Call builder.AddCoordinator before you build the application.");
         InstancePages pages = new(silo, endpoints);
         return endpoints.Map($"{pattern.TrimEnd('/')}/{{**path}}", pages.ServeAsync).WithDisplayName("Coordinator").ExcludeFromDescription();
     }

@@ -49,7 +49,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
                 options.ReadAgain = () => configuration.GetConnectionString(connectionName);
             },
             configure,
-            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, or ConnectionStrings__{connectionName} in the environment.");
+            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, "
+            + $"or ConnectionStrings__{connectionName} in the environment.");
     }
 
     /// <summary>
@@ -104,12 +105,14 @@ public static class CoordinatorHostApplicationBuilderExtensions
         return Add(
             builder,
             (options, _, services) => options.DataSource = dataSource(services ?? throw new InvalidOperationException(
-                "The data source cannot be resolved from services, because settings are loaded before the services are built. Pass AddCoordinator the data source itself or the name of a connection string.")),
+                "The data source cannot be resolved from services, because settings are loaded before the services are built. "
+                + "Pass AddCoordinator the data source itself or the name of a connection string.")),
             configure, NoDataSource);
     }
 
     private static IHostApplicationBuilder Add(
-        IHostApplicationBuilder builder, Action<InstanceOptions, IConfiguration, IServiceProvider?> connect, Action<InstanceOptions>? configure, string noDatabase)
+        IHostApplicationBuilder builder, Action<InstanceOptions, IConfiguration, IServiceProvider?> connect,
+        Action<InstanceOptions>? configure, string noDatabase)
     {
         ArgumentNullException.ThrowIfNull(builder);
         if (builder.Services.Any(service => service.ServiceType == typeof(InstanceSilo)))

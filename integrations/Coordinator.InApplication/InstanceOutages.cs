@@ -16,7 +16,7 @@ internal sealed class InstanceOutages(InstanceDatabase database, Func<bool> isRe
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
-    public async Task TellAsync(CancellationToken stopping)
+    public async Task ReportAsync(CancellationToken stopping)
     {
         try
         {

@@ -17,7 +17,8 @@ namespace Coordinator.InApplication;
 internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder endpoints)
 {
     private const string Forgotten =
-        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
+        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), "
+        + "with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
 
     /// <summary>
     /// The key that ASP.NET Core adds to <c>HttpContext.Items</c> when the authorization middleware has processed the
@@ -30,7 +31,7 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     public async Task ServeAsync(HttpContext context)
     {
         Endpoint endpoint = context.GetEndpoint()!;
-        if (!await IsDecidedAsync(endpoint, context))
+        if (!await IsAuthorizationConfiguredAsync(endpoint, context))
         {
             await Problems.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
             return;
@@ -56,7 +57,7 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     /// Returns whether the application has configured authorization for the endpoint. This method does not evaluate the
     /// policy, because ASP.NET Core enforces it before it calls the endpoint.
     /// </summary>
-    private static async Task<bool> IsDecidedAsync(Endpoint endpoint, HttpContext context) =>
+    private static async Task<bool> IsAuthorizationConfiguredAsync(Endpoint endpoint, HttpContext context) =>
         endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
         || (context.Items.ContainsKey(AuthorizationRan)
             && await context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>().GetFallbackPolicyAsync() is not null);
@@ -74,16 +75,16 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     /// </summary>
     private Pipeline PipelineOf(SiloHost? host)
     {
-        bool isFounded = host?.IsFounded == true;
-        if (_pipeline is { } known && known.Host == host && known.IsFounded == isFounded)
+        bool isBootstrapped = host?.IsBootstrapped == true;
+        if (_pipeline is { } known && known.Host == host && known.IsBootstrapped == isBootstrapped)
             return known;
         IApplicationBuilder made = endpoints.CreateApplicationBuilder();
         if (host is null)
             made.MapStarting();
         else
             host.ConfigureBehindApplication(made);
-        return _pipeline = new Pipeline(host, isFounded, made.Build());
+        return _pipeline = new Pipeline(host, isBootstrapped, made.Build());
     }
 
-    private sealed record Pipeline(SiloHost? Host, bool IsFounded, RequestDelegate Serve);
+    private sealed record Pipeline(SiloHost? Host, bool IsBootstrapped, RequestDelegate Serve);
 }

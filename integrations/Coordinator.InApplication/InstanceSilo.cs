@@ -29,22 +29,22 @@ internal sealed class InstanceSilo(
     IServiceProvider services, KnownOutage outage, ILoggerFactory loggers)
     : IHostedLifecycleService, IDisposable
 {
-    private static readonly TimeSpan StartMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MaxStart = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
-    private static readonly TimeSpan LastPatience = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// The retry delay after an error that only an operator can fix. It is long because each attempt leaves a row in
     /// Orleans' membership table for a week.
     /// </summary>
-    private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private readonly CancellationTokenSource _stopping = new();
@@ -63,20 +63,20 @@ internal sealed class InstanceSilo(
     /// <summary>Waits for a running silo and opens a connection to it for the application's client.</summary>
     public async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
     {
-        (SiloHost host, Task<Guid> founded, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
-        return OwnConnection.Open(host.Groups, interfaces.Value, await founded.WaitAsync(cancellationToken), _log, ending);
+        (SiloHost host, Task<Guid> bootstrapped, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
+        return OwnConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
     }
 
     /// <summary>
     /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
-    /// If the silo is not ready within <see cref="StartMax"/>, for example because the database is unavailable,
+    /// If the silo is not ready within <see cref="MaxStart"/>, for example because the database is unavailable,
     /// application startup continues and the first requests wait instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
         _runs = Task.Run(RunAsync, CancellationToken.None);
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(StartMax);
+        limit.CancelAfter(MaxStart);
         try
         {
             while (!(await _running.Task.WaitAsync(limit.Token)).Host.IsReady)
@@ -84,7 +84,7 @@ internal sealed class InstanceSilo(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            InstanceLog.IsNotReady(_log, StartMax);
+            InstanceLog.IsNotReady(_log, MaxStart);
         }
         settings.Follow(this);
     }
@@ -110,17 +110,17 @@ internal sealed class InstanceSilo(
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
         Task ending = EndAsync();
-        for (bool isTold = false; !await EndsWithinAsync(ending, StopPatience, cancellationToken); isTold = true)
+        for (bool isReported = false; !await EndsWithinAsync(ending, StopTimeout, cancellationToken); isReported = true)
         {
             if (cancellationToken.IsCancellationRequested)
                 return;
             if (await FindFaultAsync(cancellationToken) is { } fault)
             {
                 InstanceLog.StopsWithoutDatabase(_log, fault);
-                await EndsWithinAsync(ending, LastPatience, cancellationToken);
+                await EndsWithinAsync(ending, LastTimeout, cancellationToken);
                 return;
             }
-            if (!isTold)
+            if (!isReported)
                 InstanceLog.StillStops(_log);
         }
     }
@@ -160,17 +160,17 @@ internal sealed class InstanceSilo(
     private async Task RunAsync()
     {
         InstanceRun? run = null;
-        TimeSpan pause = PauseMin;
+        TimeSpan pause = MinPause;
         while (!_stopping.IsCancellationRequested)
         {
             long startedAt = Stopwatch.GetTimestamp();
-            bool isRefused = false;
+            bool isRejected = false;
             try
             {
                 run ??= new InstanceRun(options.Value, interfaces.Value, Database, environment.IsDevelopment(), loggers, ServeAsync, _stopping.Token);
                 await run.RunAsync();
                 // All instances are switching to the other connection mode, so restart immediately.
-                pause = PauseMin;
+                pause = MinPause;
                 continue;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -180,17 +180,18 @@ internal sealed class InstanceSilo(
             catch (Exception e)
             {
                 string hint = InstanceRun.IsAddressUnavailable(e)
-                    ? " If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to the address at which other instances can reach this instance." : "";
+                    ? " If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to "
+                        + "the address at which other instances can reach this instance." : "";
                 // Log each distinct error once, not on every attempt.
                 if (!outage.Begun.IsCompleted || await outage.Begun != e.Message)
                     InstanceLog.TakesNoPart(_log, e.Message + hint);
                 outage.End();
                 outage.Begin(e.Message);
-                isRefused = InstanceRun.IsStorageRejected(e);
+                isRejected = InstanceRun.IsStorageRejected(e);
             }
-            pause = isRefused ? RefusedPause
-                : Stopwatch.GetElapsedTime(startedAt) > RefusedPause ? PauseMin
-                : ExponentialBackoff.GetDelay(pause, PauseMax, doublings: 1);
+            pause = isRejected ? RejectedPause
+                : Stopwatch.GetElapsedTime(startedAt) > RejectedPause ? MinPause
+                : ExponentialBackoff.GetDelay(pause, MaxPause, doublings: 1);
             // Add jitter, so that instances do not all retry at once after a shared failure.
             await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -200,7 +201,7 @@ internal sealed class InstanceSilo(
     private async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
     {
         _running.SetResult(running);
-        Task outages = new InstanceOutages(Database, () => running.Host.IsReady, outage, _log).TellAsync(ending.Token);
+        Task outages = new InstanceOutages(Database, () => running.Host.IsReady, outage, _log).ReportAsync(ending.Token);
         try
         {
             await running.Host.Failed.WaitAsync(ending.Token);

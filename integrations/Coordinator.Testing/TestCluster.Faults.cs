@@ -100,7 +100,7 @@ public sealed partial class TestCluster
     {
         TestPlatform platform = PlatformOf(client);
         platform.CutOff(false);
-        platform.WaitForRest();
+        platform.WaitUntilIdle();
     }
 
     /// <summary>
@@ -113,7 +113,7 @@ public sealed partial class TestCluster
     public void LoseAnswers(int count = 1)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        _group.LoseAnswers(count);
+        _group.LoseResponses(count);
     }
 
     /// <summary>Partitions the leading server from the other servers until <see cref="Heal"/> is called.</summary>
@@ -166,7 +166,7 @@ public sealed partial class TestCluster
         lock (_gate)
             platforms = [.. _platforms];
         foreach (TestPlatform platform in platforms)
-            platform.WaitForRest();
+            platform.WaitUntilIdle();
     }
 
     private int WithLeader(Action<TestSilo> fault)
@@ -174,7 +174,8 @@ public sealed partial class TestCluster
         int number = 0;
         Do(() =>
         {
-            TestSilo leader = _group.Leader ?? throw new InvalidOperationException("The cluster currently has no leader. Advance time until a leader is elected.");
+            TestSilo leader = _group.Leader
+                ?? throw new InvalidOperationException("The cluster currently has no leader. Advance time until a leader is elected.");
             number = leader.Number;
             fault(leader);
         });
@@ -207,5 +208,6 @@ public sealed partial class TestCluster
 
     private TestPlatform PlatformOf(IClientPlatform? platform) => platform is TestPlatform known && known.Group == _group
         ? known
-        : throw new ArgumentException($"The client or handle does not belong to this cluster. Create the client with {nameof(CreateClient)}, or pass its options to {nameof(Connect)}.");
+        : throw new ArgumentException(
+            $"The client or handle does not belong to this cluster. Create the client with {nameof(CreateClient)}, or pass its options to {nameof(Connect)}.");
 }

@@ -25,13 +25,13 @@ namespace Coordinator.Testing;
 /// </example>
 public sealed partial class TestCluster : IAsyncDisposable, IDisposable
 {
-    private const int SilosMax = 7;
+    private const int MaxSilos = 7;
 
     private readonly Activity _activity;
     private readonly TestTime _time;
     private readonly TimeDriver _driver;
     private readonly TestGroup _group;
-    private readonly StandstillWatch _watch;
+    private readonly StallDetector _watch;
     private readonly Lock _gate = new();
     private readonly List<TestPlatform> _platforms = [];
     private readonly List<CoordinatorClient> _clients = [];
@@ -45,8 +45,8 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     public TestCluster(TestClusterOptions? options = null)
     {
         options ??= new TestClusterOptions();
-        if (options.Silos is < 1 or > SilosMax)
-            throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} must be from 1 to {SilosMax}.");
+        if (options.Silos is < 1 or > MaxSilos)
+            throw new ArgumentOutOfRangeException(nameof(options), options.Silos, $"{nameof(options.Silos)} must be from 1 to {MaxSilos}.");
         if (options.StandstillTimeout <= TimeSpan.Zero && options.StandstillTimeout != Timeout.InfiniteTimeSpan)
         {
             throw new ArgumentOutOfRangeException(nameof(options), options.StandstillTimeout,
@@ -60,9 +60,9 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
             throw new ArgumentOutOfRangeException(nameof(options), options.MovesByItselfFor, $"{nameof(options.MovesByItselfFor)} must not be negative.");
         }
         _group = new TestGroup(_time, options.Silos);
-        _watch = new StandstillWatch(_activity, _driver, options.StandstillTimeout, () => TellStandstill(options.StandstillTimeout));
+        _watch = new StallDetector(_activity, _driver, options.StandstillTimeout, () => ReportStall(options.StandstillTimeout));
         if (options.MovesByItselfFor > TimeSpan.Zero)
-            _driver.MoveByItself(options.MovesByItselfFor);
+            _driver.StartAutoAdvance(options.MovesByItselfFor);
     }
 
     /// <summary>Gets the simulated time, for any code in the test that needs a time provider.</summary>
@@ -195,9 +195,11 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     /// <summary>Calls <see cref="DisposeAsync"/> and blocks for at most 5 seconds until it completes.</summary>
     public void Dispose() => Blocking.Dispose(this);
 
-    private void TellStandstill(TimeSpan after)
+    private void ReportStall(TimeSpan after)
     {
-        string message = $"The test's clock is stopped at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. " + $"If this call is waiting for time to pass, call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. " + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
+        string message = $"The test's clock is stopped at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. "
+            + $"If this call is waiting for time to pass, call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. "
+            + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
         // Also print the message, because code that waits on one of the test's own timers gets no exception.
         Console.Error.WriteLine(message);
         TestPlatform[] platforms;

@@ -55,7 +55,7 @@ internal static class FailoverBenchmark
             {
                 await LongestWrite.UntilAsync(Task.Delay(RestTime, stopped), () => put(stopped));
                 int leader = await cluster.LeaderAsync(stopped);
-                TimeSpan without = await LongestWrite.UntilAsync(HurtAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
+                TimeSpan without = await LongestWrite.UntilAsync(InjectFailureAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
                 longest.Add(without.TotalMilliseconds);
                 await cluster.RestartAsync(leader);
             }
@@ -63,7 +63,7 @@ internal static class FailoverBenchmark
         }
     }
 
-    private static async Task HurtAsync(int pid, bool isKilled)
+    private static async Task InjectFailureAsync(int pid, bool isKilled)
     {
         await ServerProcess.SignalAsync(pid, isKilled ? "KILL" : "STOP");
         await Task.Delay(SilenceTime);

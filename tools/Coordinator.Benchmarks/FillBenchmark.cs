@@ -19,7 +19,7 @@ internal static class FillBenchmark
     private const int LocksPerSession = 10;
     private const double Mebibyte = 1 << 20;
 
-    private static readonly TimeSpan WholeTimeMax = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MaxWholeTime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(5);
 
     public static async Task<int> RunAsync(string[] args)
@@ -28,7 +28,8 @@ internal static class FillBenchmark
             return 2;
         Console.WriteLine(Machine.Description);
         Console.WriteLine(
-            $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} {"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
+            $"{"silos",5} {"keys",9} {"locks",8} {"sessions",9} {"fill s",9} {"longest write ms",17} {"silo MiB",9} "
+            + $"{"PostgreSQL MiB",15} {"stop s",10} {"restart s",9} {"CPU s",12} {"silo MiB",9}");
         foreach (int count in (int[])[0, keys / 10, keys])
             await MeasureAsync(() => [SiloUnderTest.Begin($"http://127.0.0.1:{ServerProcess.FreePort()}")], count);
         await MeasureAsync(() => SiloCluster.BeginLinked(groups: 1), keys);
@@ -85,8 +86,8 @@ internal static class FillBenchmark
             using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(silos[0].Address + "/v1/status")));
             if (status.RootElement.GetProperty("groups")[0].GetProperty("votersCaughtUp").GetInt32() == Peers)
                 return;
-            if (Stopwatch.GetElapsedTime(startedAt) > WholeTimeMax)
-                throw new InvalidOperationException($"Not all peers caught up within {WholeTimeMax}.");
+            if (Stopwatch.GetElapsedTime(startedAt) > MaxWholeTime)
+                throw new InvalidOperationException($"Not all peers caught up within {MaxWholeTime}.");
             await Task.Delay(50);
         }
     }

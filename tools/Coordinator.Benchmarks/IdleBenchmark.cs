@@ -16,7 +16,7 @@ internal static class IdleBenchmark
     /// </summary>
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(60);
 
-    private static readonly TimeSpan SpreadTimeMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxSpreadTime = TimeSpan.FromMinutes(10);
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -85,14 +85,14 @@ internal static class IdleBenchmark
     private static async Task SpreadAsync(SiloUnderTest silo)
     {
         using var http = new HttpClient();
-        using var patience = new CancellationTokenSource(SpreadTimeMax);
+        using var timeout = new CancellationTokenSource(MaxSpreadTime);
         while (true)
         {
-            using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(silo.Address + "/v1/status"), patience.Token));
+            using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(silo.Address + "/v1/status"), timeout.Token));
             int[] leads = [.. status.RootElement.GetProperty("silos").EnumerateArray().Select(one => one.GetProperty("leads").GetInt32())];
             if (leads.Max() - leads.Min() < 2)
                 return;
-            await Task.Delay(TimeSpan.FromSeconds(1), patience.Token);
+            await Task.Delay(TimeSpan.FromSeconds(1), timeout.Token);
         }
     }
 }

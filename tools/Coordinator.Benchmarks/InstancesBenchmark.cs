@@ -14,7 +14,7 @@ namespace Coordinator.Benchmarks;
 /// </summary>
 internal static class InstancesBenchmark
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -73,7 +73,7 @@ internal static class InstancesBenchmark
         for (long startedAt = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(startedAt) < duration;)
         {
             long at = Stopwatch.GetTimestamp();
-            await (await client.Locks.AcquireAsync("bench", Patience)).DisposeAsync();
+            await (await client.Locks.AcquireAsync("bench", WaitTimeout)).DisposeAsync();
             took.Add(Stopwatch.GetElapsedTime(at).TotalMilliseconds);
         }
     }

@@ -11,7 +11,7 @@ namespace Coordinator.Benchmarks;
 internal sealed class ServerProcess : IAsyncDisposable
 {
     private const int LinesKept = 20;
-    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan MaxStopTime = TimeSpan.FromSeconds(20);
 
     private readonly Process _process;
     private readonly Queue<string> _lines = new();
@@ -81,14 +81,14 @@ internal sealed class ServerProcess : IAsyncDisposable
         if (_process.HasExited)
             return;
         await SignalAsync(_process.Id, "TERM");
-        using var patience = new CancellationTokenSource(StopTimeMax);
+        using var timeout = new CancellationTokenSource(MaxStopTime);
         try
         {
-            await _process.WaitForExitAsync(patience.Token);
+            await _process.WaitForExitAsync(timeout.Token);
         }
         catch (OperationCanceledException)
         {
-            Console.Error.WriteLine($"Process {_process.Id} did not stop within {StopTimeMax.TotalSeconds} s. Killing it.");
+            Console.Error.WriteLine($"Process {_process.Id} did not stop within {MaxStopTime.TotalSeconds} s. Killing it.");
             _process.Kill(entireProcessTree: true);
             await _process.WaitForExitAsync();
         }

@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks;
 internal sealed class SiloCluster : IFailoverCluster
 {
     private const int Silos = 3;
-    private static readonly TimeSpan SpreadTimeMax = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MaxSpreadTime = TimeSpan.FromMinutes(2);
 
     private readonly List<SiloUnderTest> _silos = [];
     private readonly bool _isOrleans;
@@ -48,7 +48,7 @@ internal sealed class SiloCluster : IFailoverCluster
             else
                 cluster._silos.AddRange(BeginLinked(groups: 1, security, cluster._http));
             await Task.WhenAll(cluster._silos.Select(silo => silo.ReadyAsync(cancellationToken)));
-            if (security.AsksWhoCalls)
+            if (security.RequiresAuthentication)
                 cluster.UseOperatorToken();
             await cluster.AwaitSpreadAsync(cancellationToken);
             return cluster;
@@ -106,7 +106,7 @@ internal sealed class SiloCluster : IFailoverCluster
     {
         Endpoints = await AddressesAsync(cancellationToken),
         CertificateAuthority = _security.Authority,
-        Token = _security.AsksWhoCalls ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
+        Token = _security.RequiresAuthentication ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
     };
 
     /// <summary>
@@ -168,8 +168,8 @@ internal sealed class SiloCluster : IFailoverCluster
         long startedAt = Stopwatch.GetTimestamp();
         while (!await IsSpreadAsync(cancellationToken))
         {
-            if (Stopwatch.GetElapsedTime(startedAt) > SpreadTimeMax)
-                throw new InvalidOperationException($"The peers were not spread over all silos within {SpreadTimeMax}.");
+            if (Stopwatch.GetElapsedTime(startedAt) > MaxSpreadTime)
+                throw new InvalidOperationException($"The peers were not spread over all silos within {MaxSpreadTime}.");
             await Task.Delay(200, cancellationToken);
         }
     }

@@ -8,7 +8,7 @@ namespace Coordinator.Benchmarks;
 /// </summary>
 internal sealed class SiloUnderTest : IAsyncDisposable
 {
-    private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan MaxStartTime = TimeSpan.FromSeconds(120);
 
     private static readonly HttpClient Plain = new();
 
@@ -117,8 +117,8 @@ internal sealed class SiloUnderTest : IAsyncDisposable
         {
             if (_process.HasExited)
                 throw new InvalidOperationException($"The silo exited:\n{_process.Output}");
-            if (Stopwatch.GetElapsedTime(startedAt) > StartTimeMax)
-                throw new InvalidOperationException($"The silo did not become ready within {StartTimeMax}:\n{_process.Output}");
+            if (Stopwatch.GetElapsedTime(startedAt) > MaxStartTime)
+                throw new InvalidOperationException($"The silo did not become ready within {MaxStartTime}:\n{_process.Output}");
             await Task.Delay(50, cancellationToken);
         }
     }
@@ -130,8 +130,8 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     {
         try
         {
-            using HttpResponseMessage answer = await _http.GetAsync(new Uri(Address + "/health/ready"), cancellationToken);
-            return answer.IsSuccessStatusCode;
+            using HttpResponseMessage response = await _http.GetAsync(new Uri(Address + "/health/ready"), cancellationToken);
+            return response.IsSuccessStatusCode;
         }
         catch (HttpRequestException)
         {

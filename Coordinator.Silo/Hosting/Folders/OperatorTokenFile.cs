@@ -14,7 +14,7 @@ internal static class OperatorTokenFile
     private const string FileName = "operator.token";
 
     /// <summary>The minimum token length. A shorter token could be guessed.</summary>
-    public const int CharactersMin = 20;
+    public const int MinCharacters = 20;
 
     public static string PathIn(string dataFolder) => Path.Combine(dataFolder, FileName);
 
@@ -42,11 +42,11 @@ internal static class OperatorTokenFile
                 DurableFile.WriteSecret(path, AccessTokenCache.NewToken() + "\n");
             // Read the file as text, because editors may add a byte order mark or a line break, or save it as UTF-16.
             string token = SettingText.Clean(File.ReadAllText(path));
-            return token.Length >= CharactersMin
+            return token.Length >= MinCharacters
                 ? token
                 : throw new StartupException(
                     ExitCode.BadOptions,
-                    $"The operator token in {path} has {token.Length} characters, but at least {CharactersMin} are required."
+                    $"The operator token in {path} has {token.Length} characters, but at least {MinCharacters} are required."
                     + (mayMake ? " Delete the file to generate a new token at the next start." : ""));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -9,7 +9,7 @@ namespace Coordinator.Silo.Hosting;
 /// <param name="look">Replaces <see cref="DiskSpace.Of"/> in tests.</param>
 internal sealed class Disks(Func<string, DiskSpace>? look = null)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<string, (Task<DiskSpace> Answer, long Since)> _looks = new(StringComparer.Ordinal);
 
@@ -17,19 +17,19 @@ internal sealed class Disks(Func<string, DiskSpace>? look = null)
     /// <exception cref="IOException">The disk cannot be queried or does not respond.</exception>
     public DiskSpace Of(string folder)
     {
-        (Task<DiskSpace> Answer, long Since) looking;
+        (Task<DiskSpace> Response, long Since) looking;
         lock (_looks)
         {
-            if (!_looks.TryGetValue(folder, out looking) || looking.Answer.IsCompleted)
+            if (!_looks.TryGetValue(folder, out looking) || looking.Response.IsCompleted)
             {
-                Task<DiskSpace> answer = Task.Factory.StartNew(
+                Task<DiskSpace> response = Task.Factory.StartNew(
                     () => (look ?? DiskSpace.Of)(folder), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-                _looks[folder] = looking = (answer, Stopwatch.GetTimestamp());
+                _looks[folder] = looking = (response, Stopwatch.GetTimestamp());
             }
         }
-        TimeSpan left = Patience - Stopwatch.GetElapsedTime(looking.Since);
-        return Task.WaitAny([looking.Answer], left > TimeSpan.Zero ? left : TimeSpan.Zero) == 0
-            ? looking.Answer.GetAwaiter().GetResult()
+        TimeSpan left = WaitTimeout - Stopwatch.GetElapsedTime(looking.Since);
+        return Task.WaitAny([looking.Response], left > TimeSpan.Zero ? left : TimeSpan.Zero) == 0
+            ? looking.Response.GetAwaiter().GetResult()
             : throw new IOException("the disk is not responding. If it is a network share, its file server may be unavailable.");
     }
 }

@@ -80,7 +80,7 @@ internal sealed class SiloWarningChecks(
     /// <summary>Runs all checks. Calls must not overlap.</summary>
     internal async Task CheckAsync()
     {
-        await AskForRightsAsync();
+        await CheckPermissionsAsync();
         Check();
     }
 
@@ -106,12 +106,13 @@ internal sealed class SiloWarningChecks(
         if (Backups is { IsOverdue: true } backups)
         {
             found.Add(Warning(
-                "BackupOverdue", $"The newest backup is {backups.Age.TotalHours:0.0} hours old, but a backup is due every {backups.Every.TotalHours:0.0} hours."));
+                "BackupOverdue",
+                $"The newest backup is {backups.Age.TotalHours:0.0} hours old, but a backup is due every {backups.Every.TotalHours:0.0} hours."));
         }
         if (Backups?.Failure is { } failure)
             found.Add(Warning("BackupFailed", $"The last backup attempt failed: {failure}"));
         warnings.All = found;
-        Host?.Tell(new SiloReport { Program = ProgramVersion.Number, Warnings = { found } });
+        Host?.Notify(new SiloReport { Program = ProgramVersion.Number, Warnings = { found } });
     }
 
     private async Task RunAsync()
@@ -135,11 +136,11 @@ internal sealed class SiloWarningChecks(
         }
     }
 
-    private async Task AskForRightsAsync()
+    private async Task CheckPermissionsAsync()
     {
         if (!RequiresAuthentication || Host is not { IsReady: true } host)
             return;
-        bool? mayAll = await host.MayAllAdministerAsync(_stopping.Token);
+        bool? mayAll = await host.CanEveryoneAdministerAsync(_stopping.Token);
         if (mayAll == true && !_mayAllAdminister)
             logger.AllAdminister();
         _mayAllAdminister = mayAll ?? _mayAllAdminister;
@@ -149,7 +150,8 @@ internal sealed class SiloWarningChecks(
     {
         string? other = Host?.FindOtherSecretKey(SecretKeys);
         if (other is not null)
-            found.Add(Warning("SecretKeyMissing", $"Server {other} encrypts secret values with a key that this server lacks. This server cannot read those values."));
+            found.Add(Warning("SecretKeyMissing",
+                $"Server {other} encrypts secret values with a key that this server lacks. This server cannot read those values."));
         if (other is not null && other != _encryptsOtherwise)
             logger.SecretKeyMissing(other);
         _encryptsOtherwise = other;
@@ -162,7 +164,8 @@ internal sealed class SiloWarningChecks(
         {
             found.Add(Warning(
                 "GrantsHeldBack",
-                $"The cluster was restored and grants no locks until {ends:u}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run coordctl end-hold-back to end this grace period."));
+                $"The cluster was restored and grants no locks until {ends:u}, because clients that held locks before the restore may still be running. "
+                + $"If all of those clients have stopped, run coordctl end-hold-back to end this grace period."));
             if (!_isHeldBack)
                 logger.GrantsHeldBack(ends);
         }
@@ -260,7 +263,8 @@ internal sealed class SiloWarningChecks(
             else
             {
                 found.Add(Warning(
-                    "Deadlock", $"{waits.Deadlocked} sessions in group {group} have been deadlocked for more than a minute. For details, open Waits in the console or run coordctl why."));
+                    "Deadlock", $"{waits.Deadlocked} sessions in group {group} have been deadlocked for more than a minute. "
+                        + $"For details, open Waits in the console or run coordctl why."));
                 if (_deadlocked.Add(group))
                     logger.Deadlock(waits.Deadlocked, group);
             }
@@ -288,12 +292,14 @@ internal sealed class SiloWarningChecks(
     {
         if (Host?.DatabaseHealth is not { } health)
             return;
-        foreach (string refusal in health.Refusals)
-            found.Add(Warning("DatabaseRefused", refusal));
+        foreach (string rejection in health.Refusals)
+            found.Add(Warning("DatabaseRefused", rejection));
         if (health.SnapshotAlarm)
         {
             found.Add(Warning(
-                "OldSnapshot", $"A database session, replication slot or standby holds a snapshot that is {health.OldestSnapshotAge} old. Writes slow down until the snapshot is released."));
+                "OldSnapshot",
+                $"A database session, replication slot or standby holds a snapshot that is {health.OldestSnapshotAge} old. "
+                + $"Writes slow down until the snapshot is released."));
         }
         if (ClockOffset.IsAlarming(health.ClockOffset))
             found.Add(Warning("ClocksDiffer", $"The database server's clock differs from this machine's by {health.ClockOffset}."));

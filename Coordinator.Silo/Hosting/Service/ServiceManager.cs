@@ -8,7 +8,7 @@ namespace Coordinator.Silo.Hosting;
 /// </summary>
 /// <remarks>
 /// A failed notification does not affect the silo. If startup is still waiting for other machines after
-/// <see cref="StartMax"/>, readiness is reported anyway, because this machine's boot may be waiting for the service.
+/// <see cref="MaxStart"/>, readiness is reported anyway, because this machine's boot may be waiting for the service.
 /// </remarks>
 internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, TimeProvider time)
 {
@@ -16,31 +16,31 @@ internal sealed class ServiceManager(ISystemdNotifier notifier, ILogger logger, 
     /// The time after which readiness is reported even if startup has not finished. Startup takes this long only when
     /// it waits for other silos or a database.
     /// </summary>
-    internal static readonly TimeSpan StartMax = TimeSpan.FromMinutes(1);
+    internal static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Reports readiness to the service manager when the silo has started or after <see cref="StartMax"/>, whichever is
+    /// Reports readiness to the service manager when the silo has started or after <see cref="MaxStart"/>, whichever is
     /// first. The returned task completes when <paramref name="starting"/> completes.
     /// </summary>
     public async Task FollowAsync(Task starting)
     {
         try
         {
-            await starting.WaitAsync(StartMax, time);
-            Tell(ServiceState.Ready);
+            await starting.WaitAsync(MaxStart, time);
+            Report(ServiceState.Ready);
         }
         catch (TimeoutException) when (!starting.IsCompleted)
         {
-            Tell(new ServiceState("STATUS=Waiting for other servers or a database"));
-            Tell(ServiceState.Ready);
+            Report(new ServiceState("STATUS=Waiting for other servers or a database"));
+            Report(ServiceState.Ready);
             await starting;
-            Tell(new ServiceState("STATUS=Serving"));
+            Report(new ServiceState("STATUS=Serving"));
         }
     }
 
-    public void TellStopping() => Tell(ServiceState.Stopping);
+    public void NotifyStopping() => Report(ServiceState.Stopping);
 
-    private void Tell(ServiceState state)
+    private void Report(ServiceState state)
     {
         try
         {

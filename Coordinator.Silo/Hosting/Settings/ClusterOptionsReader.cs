@@ -12,7 +12,7 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     private const string LinkAllowed = "ws://HOST:PORT or wss://HOST:PORT (the address for other servers)";
     private const string UrlAllowed = "http://HOST:PORT (the address for clients)";
     private const string ListenAllowed = "ws://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all)";
-    private const int SilosMax = 9;
+    private const int MaxSilos = 9;
 
     /// <summary>Reads the cluster options. Returns null if Coordinator:Host is not Cluster.</summary>
     public ClusterOptions? Read(HostKind host)
@@ -58,22 +58,24 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
 
     private void Check(ClusterOptions options, ClusterSilo? own, IPEndPoint? listen)
     {
-        if (options.Silos.Count is 0 or > SilosMax)
+        if (options.Silos.Count is 0 or > MaxSilos)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:Silos lists {options.Silos.Count} servers. List 1 to {SilosMax} servers, each with an Id, a Link and a Url.");
+                $"Coordinator:Cluster:Silos lists {options.Silos.Count} servers. List 1 to {MaxSilos} servers, each with an Id, a Link and a Url.");
         }
         if (options.Silos.Select(silo => silo.Id).Distinct(StringComparer.Ordinal).Count() != options.Silos.Count)
             settings.AddProblem("Coordinator:Cluster:Silos lists two servers with the same Id.");
         if (own is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": expected the Id of an entry in Coordinator:Cluster:Silos ({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
+                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": expected the Id of an entry in Coordinator:Cluster:Silos "
+                + $"({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
         }
         else if (listen is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is missing or invalid: cannot listen on {settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()}. Expected {ListenAllowed}.");
+                $"Coordinator:Cluster:LinkListen is missing or invalid: cannot listen on "
+                + $"{settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()}. Expected {ListenAllowed}.");
         }
     }
 
@@ -119,7 +121,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (isNeeded && secret.IsShort)
         {
             settings.AddProblem(
-                $"{called} has {secret.Text.Length} bytes, but at least {LinkOptions.SecretBytesMin} are required. Set the same random value on all servers in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
+                $"{called} has {secret.Text.Length} bytes, but at least {LinkOptions.SecretBytesMin} are required. "
+                + $"Set the same random value on all servers in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
         }
         return secret;
     }

@@ -123,7 +123,7 @@ internal sealed record CoordinatorOptions : StorageOptions
     public ServerOptions ToServerOptions() => new()
     {
         DataFolder = DataFolder,
-        Witness = new() { Folder = WitnessFolder, TrustStorage = TrustStorage },
+        DurabilityMarker = new() { Folder = DurabilityMarkerFolder, TrustStorage = TrustStorage },
         Interfaces = new() { SecretKeys = SecretKeys, SecretPrefixes = SecretPrefixes, CheckedPrefixes = CheckedPrefixes },
         Peers = Peers,
         Groups = Groups,

@@ -20,7 +20,9 @@ namespace Coordinator.Silo.Hosting;
 internal static class OptionsReader
 {
     private const string HowToClosePort =
-        " Set Coordinator:Orleans:Tls to Require and set Coordinator:Orleans:CertificateAuthority. If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
+        " Set Coordinator:Orleans:Tls to Require and set Coordinator:Orleans:CertificateAuthority. "
+        + "If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. "
+        + "If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
 
     private static readonly IReadOnlyList<string> SecretPrefixes = ["secrets/"];
 
@@ -142,7 +144,8 @@ internal static class OptionsReader
         if (ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default)))
         {
             settings.AddProblem(
-                "Coordinator:Listen uses https, but no certificate is configured. Specify one with --certificate (Coordinator:Certificate:File), or set Coordinator:Certificate:Create to true.");
+                "Coordinator:Listen uses https, but no certificate is configured. "
+                + "Specify one with --certificate (Coordinator:Certificate:File), or set Coordinator:Certificate:Create to true.");
         }
         return null;
     }
@@ -153,8 +156,9 @@ internal static class OptionsReader
         string? path = settings.Path("OperatorTokenFile");
         if (token is not null && path is not null)
             settings.AddProblem("Coordinator:OperatorToken and Coordinator:OperatorTokenFile are both set. Remove one of them.");
-        if (token is { Length: < OperatorTokenFile.CharactersMin })
-            settings.AddProblem($"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.CharactersMin} are required to prevent guessing.");
+        if (token is { Length: < OperatorTokenFile.MinCharacters })
+            settings.AddProblem(
+                $"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.MinCharacters} are required to prevent guessing.");
         return (token, path);
     }
 
@@ -171,7 +175,9 @@ internal static class OptionsReader
         if (issuer is null || audience is null)
             settings.AddProblem("JWT authentication requires both Coordinator:Jwt:Issuer and Coordinator:Jwt:Audience.");
         else if (keys is null && !(Uri.TryCreate(issuer, UriKind.Absolute, out Uri? address) && (address.Scheme == Uri.UriSchemeHttps || address.IsLoopback)))
-            settings.AddProblem($"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
+            settings.AddProblem(
+                $"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. "
+                + $"Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
         return new JwtOptions(issuer ?? "", audience ?? "", keys, identity, groups);
     }
 
@@ -215,7 +221,9 @@ internal static class OptionsReader
         }
 
         if (options.Join is not null && options.Restore is not null)
-            settings.AddProblem("Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. Restore on the first server.");
+            settings.AddProblem(
+                "Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. "
+                + "Restore on the first server.");
 
         if (!IPAddress.IsLoopback(options.Listen.Address) && !options.AllowInsecure
             && (options.Certificate is null || !options.RequireAuthentication))
@@ -239,13 +247,16 @@ internal static class OptionsReader
         if (options.Cluster is { IsLinkSecured: false } cluster && !IPAddress.IsLoopback(cluster.LinkListen.Address) && !options.AllowInsecure)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach. The links between servers require the cluster secret but are not encrypted. Use wss in the Link of every server. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
+                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach. "
+                + $"The links between servers require the cluster secret but are not encrypted. Use wss in the Link of every server. "
+                + $"If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
         }
 
         if (options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             settings.AddProblem(
-                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. The timeout must be at least three times the interval.");
+                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. "
+                + $"The timeout must be at least three times the interval.");
         }
 
         if (options.Peers % 2 == 0)
@@ -260,7 +271,8 @@ internal static class OptionsReader
         if (orleans.Tls != OrleansTlsMode.None && (options.Certificate is null || orleans.CertificateAuthority is null))
         {
             settings.AddProblem(
-                $"Coordinator:Orleans:Tls is {orleans.Tls}, which requires this server's certificate (--certificate FILE) and Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs the certificates of all servers.");
+                $"Coordinator:Orleans:Tls is {orleans.Tls}, which requires this server's certificate (--certificate FILE) and "
+                + $"Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs the certificates of all servers.");
         }
 
         if (IsOpenToNetwork(options, orleans))
@@ -271,10 +283,13 @@ internal static class OptionsReader
                 settings.AddProblem(DescribeOpenPort(options, orleans) + HowToClosePort);
         }
 
-        if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority } && !OrleansTls.IsForSilosAlone(authority))
+        if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority }
+            && !OrleansTls.IsDedicatedAuthority(authority))
         {
             settings.AddNote(
-                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a name that only this cluster's certificates have.");
+                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. "
+                + $"If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a "
+                + $"name that only this cluster's certificates have.");
         }
     }
 
@@ -292,7 +307,8 @@ internal static class OptionsReader
         orleans.Tls != OrleansTlsMode.Require && !IPAddress.IsLoopback(orleans.Address ?? options.Listen.Address);
 
     private static string DescribeOpenPort(CoordinatorOptions options, OrleansOptions orleans) =>
-        $"The Orleans address {orleans.Address ?? options.Listen.Address} is reachable from other machines, and Coordinator:Orleans:Tls is {orleans.Tls}. Anyone who can reach it can join the cluster with full permissions.";
+        $"The Orleans address {orleans.Address ?? options.Listen.Address} is reachable from other machines, and Coordinator:Orleans:Tls is {orleans.Tls}. "
+        + $"Anyone who can reach it can join the cluster with full permissions.";
 
     private static IEnumerable<string> MissingFrom(CoordinatorOptions options)
     {

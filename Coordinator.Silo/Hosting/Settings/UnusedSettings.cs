@@ -19,7 +19,7 @@ internal sealed partial class UnusedSettings
     private const string Section = CoordinatorOptions.SectionName;
     private const string Connections = "ConnectionStrings";
     private const string Connection = $"{Connections}:{Section}";
-    private const int EditDistanceMax = 2;
+    private const int MaxEditDistance = 2;
 
     private static readonly string[] OtherNamesOfConnection =
     [
@@ -56,10 +56,11 @@ internal sealed partial class UnusedSettings
         string place = (provider as JsonConfigurationProvider)?.Source.Path is { } file ? $" in {file}" : "";
         foreach ((string path, string value) in SettingsOf(provider, null))
         {
-            if (MeantBy(path, isEnvironment) is not { } meant || IsNoLoss(meant, value, isEnvironment))
+            if (FindIntendedOption(path, isEnvironment) is not { } meant || IsHarmless(meant, value, isEnvironment))
                 continue;
             yield return isEnvironment
-                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: did you mean {meant.Replace(":", "__", StringComparison.Ordinal)}?"
+                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: "
+                    + $"did you mean {meant.Replace(":", "__", StringComparison.Ordinal)}?"
                 : $"{path}{place}: did you mean {meant}?";
         }
     }
@@ -84,7 +85,7 @@ internal sealed partial class UnusedSettings
     /// <summary>
     /// Returns the option that was probably intended, or null if the setting is in use or belongs to another program.
     /// </summary>
-    private string? MeantBy(string path, bool isEnvironment)
+    private string? FindIntendedOption(string path, bool isEnvironment)
     {
         string[] parts = path.Split(':');
         if (IsSame(path, Connection) || (parts.Length > 1 && (IsSame(parts[0], Section) || IsSame(parts[0], "Logging"))))
@@ -113,7 +114,7 @@ internal sealed partial class UnusedSettings
         || (parts.Length == 2 && (IsSame(parts[0], Connections) || IsNear(parts[0], Connections))
             && (IsSame(parts[1], Section) || IsNear(parts[1], Section)));
 
-    private bool IsNoLoss(string meant, string value, bool isEnvironment) =>
+    private bool IsHarmless(string meant, string value, bool isEnvironment) =>
         value.Length == 0
         || SiloConfiguration.IsSet(_configuration, meant)
         || _configuration[meant] == value
@@ -136,7 +137,7 @@ internal sealed partial class UnusedSettings
     private static bool IsNear(string given, string meant)
     {
         string one = Letters(given), other = Letters(meant);
-        return Math.Abs(one.Length - other.Length) <= EditDistanceMax && EditDistance(one, other) is > 0 and <= EditDistanceMax;
+        return Math.Abs(one.Length - other.Length) <= MaxEditDistance && EditDistance(one, other) is > 0 and <= MaxEditDistance;
     }
 
     /// <summary>Returns the Levenshtein distance: the number of deleted, inserted or substituted letters.</summary>

@@ -34,7 +34,8 @@ internal static class OwnCertificate
     {
         if (options.Certificate is not { IsCreated: true } certificate)
             return;
-        string[] names = ["localhost", "127.0.0.1", "::1", .. options.AllowedHosts.Append(options.Orleans?.Url?.Host).OfType<string>().Select(NameIn).OfType<string>()];
+        string[] names = ["localhost", "127.0.0.1", "::1",
+            .. options.AllowedHosts.Append(options.Orleans?.Url?.Host).OfType<string>().Select(NameIn).OfType<string>()];
         DateTimeOffset now = time.GetUtcNow();
         if (!IsGood(certificate, names, now))
             CertificatesCommand.Make(Path.GetDirectoryName(certificate.File)!, [.. names.Distinct(StringComparer.OrdinalIgnoreCase)], now);

@@ -26,7 +26,7 @@ internal sealed class ServerCertificate
     private SslStreamCertificateContext _current;
     private string _taken;
     private string? _doubted;
-    private string? _refused;
+    private string? _rejected;
     private long _lookedAt;
     private long? _warnedAt;
     private long? _notRenewedAt;
@@ -42,7 +42,7 @@ internal sealed class ServerCertificate
         CertificateContent content = CertificateContent.Read(options);
         _taken = content.Hash();
         _current = CertificateFile.Parse(content, options);
-        Tell();
+        Report();
     }
 
     /// <summary>Called when a new certificate has been loaded, before it is presented to any client.</summary>
@@ -95,7 +95,7 @@ internal sealed class ServerCertificate
         lock (_lock)
         {
             if (isDue && !(_warnedAt is { } warned && _time.GetElapsedTime(warned) < WarnAgain))
-                Tell();
+                Report();
         }
     }
 
@@ -108,18 +108,18 @@ internal sealed class ServerCertificate
             seen = content.Hash();
             if (seen == _taken)
             {
-                _doubted = _refused = null;
+                _doubted = _rejected = null;
                 return;
             }
             _current = CertificateFile.Parse(content, _options);
             _taken = seen;
-            _doubted = _refused = null;
-            Tell();
+            _doubted = _rejected = null;
+            Report();
             Changed?.Invoke();
         }
         catch (CertificateException e)
         {
-            Refuse(seen ?? e.Message, e.Message);
+            Reject(seen ?? e.Message, e.Message);
         }
     }
 
@@ -127,17 +127,17 @@ internal sealed class ServerCertificate
     /// Logs once that the certificate files are invalid. The error is logged only when two consecutive checks see the
     /// same contents, because the files are briefly inconsistent if the certificate is replaced before its key.
     /// </summary>
-    private void Refuse(string seen, string message)
+    private void Reject(string seen, string message)
     {
-        if (seen == _doubted && seen != _refused)
+        if (seen == _doubted && seen != _rejected)
         {
-            _refused = seen;
+            _rejected = seen;
             _logger.CertificateRefused(message);
         }
         _doubted = seen;
     }
 
-    private void Tell()
+    private void Report()
     {
         if (!TrustedAuthority.IsFor(_current.TargetCertificate, TrustedAuthority.ForServers))
             _logger.CertificateNotForServers(_options.File);

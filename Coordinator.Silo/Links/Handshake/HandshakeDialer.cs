@@ -25,7 +25,7 @@ internal abstract record DialOutcome
 
     /// <summary>The handshake was rejected.</summary>
     /// <param name="Proved">Whether the rejection was authenticated with the cluster secret.</param>
-    internal sealed record Refused(LinkRefusal Refusal, string Message, bool Proved) : DialOutcome;
+    internal sealed record Rejected(LinkRefusal Rejection, string Message, bool Proved) : DialOutcome;
 
     internal sealed record NotReached(string Reason) : DialOutcome;
 }
@@ -118,13 +118,13 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         byte[] helloMessage = await socket.SendAsync(new LinkFrame { Hello = hello }, deadline);
         (LinkFrame? frame, byte[] challengeMessage, string? problem) = await socket.ReceiveAsync(deadline);
         if (problem is not null)
-            return Refuse(LinkRefusal.BadHandshake, problem);
+            return Reject(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is { } early)
-            return new DialOutcome.Refused(early.Refusal, early.Message, Proved: false);
+            return new DialOutcome.Rejected(early.Refusal, early.Message, Proved: false);
         if (frame.Challenge is not { } challenge)
-            return Refuse(LinkRefusal.BadHandshake, $"Expected a challenge in response to the hello, but received {frame.BodyCase}.");
-        if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } refusal)
-            return Refuse(refusal.Refusal, refusal.Message);
+            return Reject(LinkRefusal.BadHandshake, $"Expected a challenge in response to the hello, but received {frame.BodyCase}.");
+        if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } rejection)
+            return Reject(rejection.Refusal, rejection.Message);
 
         LinkProofs proofs = new(context.Options.Secret, helloMessage, challengeMessage);
         LinkProof proof = new() { Proof = ByteString.CopyFrom(proofs.OfDialer()) };
@@ -133,16 +133,16 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         await socket.SendAsync(new LinkFrame { Proof = proof }, deadline);
         (frame, _, problem) = await socket.ReceiveAsync(deadline);
         if (problem is not null)
-            return Refuse(LinkRefusal.BadHandshake, problem);
+            return Reject(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is not { } verdict)
-            return Refuse(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
+            return Reject(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
         bool proved = LinkProofs.AreSame(proofs.OfVerdict(verdict), verdict.Proof);
         if (verdict.Refusal != LinkRefusal.Accepted)
-            return new DialOutcome.Refused(verdict.Refusal, verdict.Message, proved);
+            return new DialOutcome.Rejected(verdict.Refusal, verdict.Message, proved);
         return proved
             ? new DialOutcome.Agreed(new HandshakeResult(
                 socket.Socket, peer.SiloId, challenge.Process, hello.Purpose, proofs, IsDialer: true))
-            : Refuse(LinkRefusal.WrongSecret, $"The server at {peer.Address} does not know the cluster secret.");
+            : Reject(LinkRefusal.WrongSecret, $"The server at {peer.Address} does not know the cluster secret.");
     }
 
     private LinkHello NewHello() => new()
@@ -157,5 +157,5 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ChallengeBytes)),
     };
 
-    private static DialOutcome.Refused Refuse(LinkRefusal refusal, string message) => new(refusal, message, Proved: false);
+    private static DialOutcome.Rejected Reject(LinkRefusal rejection, string message) => new(rejection, message, Proved: false);
 }

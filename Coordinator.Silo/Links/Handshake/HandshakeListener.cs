@@ -22,10 +22,10 @@ internal sealed class HandshakeListener(LinkContext context)
         if (frame?.Hello is not { } hello)
         {
             problem ??= $"Expected a hello at the start of the link, but received {frame?.BodyCase}.";
-            return await RefuseAsync(socket, remote, null, (LinkRefusal.BadHandshake, problem), deadline);
+            return await RejectAsync(socket, remote, null, (LinkRefusal.BadHandshake, problem), deadline);
         }
-        if (HandshakeRules.Check(hello, context) is { Refusal: not LinkRefusal.Accepted } refusal)
-            return await RefuseAsync(socket, remote, hello.FromSilo, refusal, deadline);
+        if (HandshakeRules.Check(hello, context) is { Rejection: not LinkRefusal.Accepted } rejection)
+            return await RejectAsync(socket, remote, hello.FromSilo, rejection, deadline);
 
         byte[] challengeMessage = await socket.SendAsync(new LinkFrame { Challenge = NewChallenge() }, deadline);
         LinkProofs proofs = new(context.Options.Secret, helloMessage, challengeMessage);
@@ -33,13 +33,13 @@ internal sealed class HandshakeListener(LinkContext context)
         if (frame?.Proof is not { } proof)
         {
             problem ??= $"Expected a proof in response to the challenge, but received {frame?.BodyCase}.";
-            return await RefuseAsync(socket, remote, hello.FromSilo, (LinkRefusal.BadHandshake, problem), deadline);
+            return await RejectAsync(socket, remote, hello.FromSilo, (LinkRefusal.BadHandshake, problem), deadline);
         }
         if (SecretProblem(proofs, proof, hello.FromSilo) is { } difference)
         {
             LinkProofs accepted = proofs.With(context.Options.AcceptedSecret);
             if (!IsAccepted(accepted, proof))
-                return await RefuseAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
+                return await RejectAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
             // The connecting silo used the second accepted secret. Use that secret to authenticate the rest of the
             // handshake and the link's messages.
             proofs = accepted;
@@ -48,14 +48,14 @@ internal sealed class HandshakeListener(LinkContext context)
     }
 
     /// <summary>Sends an authenticated silo the decision to accept or reject its connection.</summary>
-    public async Task SendVerdictAsync(HandshakeResult handshake, (LinkRefusal Refusal, string Message) verdict, string remote,
+    public async Task SendVerdictAsync(HandshakeResult handshake, (LinkRefusal Rejection, string Message) verdict, string remote,
         CancellationToken deadline)
     {
-        LinkVerdict told = new() { Refusal = verdict.Refusal, Message = verdict.Message };
-        told.Proof = ByteString.CopyFrom(handshake.Proofs.OfVerdict(told));
-        if (verdict.Refusal != LinkRefusal.Accepted)
+        LinkVerdict reported = new() { Refusal = verdict.Rejection, Message = verdict.Message };
+        reported.Proof = ByteString.CopyFrom(handshake.Proofs.OfVerdict(reported));
+        if (verdict.Rejection != LinkRefusal.Accepted)
             Log(remote, handshake.Silo, verdict);
-        await new HandshakeSocket(handshake.Socket).SendAsync(new LinkFrame { Verdict = told }, deadline);
+        await new HandshakeSocket(handshake.Socket).SendAsync(new LinkFrame { Verdict = reported }, deadline);
     }
 
     private bool IsAccepted(LinkProofs proofs, LinkProof given)
@@ -76,7 +76,9 @@ internal sealed class HandshakeListener(LinkContext context)
         if (!LinkProofs.AreSame(proofs.OfDialer(), given.Proof))
         {
             return SecretDifference.Find(own.Secret, secret => LinkProofs.AreSame(proofs.With(secret).OfDialer(), given.Proof)) is { } found
-                ? $"The cluster secrets differ only in formatting: server {caller} has the secret with {found.Callers}, but server {own.SiloId} has it with {found.Own}. Write it identically on all servers, preferably in a file (Coordinator:Cluster:SecretFile)."
+                ? $"The cluster secrets differ only in formatting: server {caller} has the secret with {found.Callers}, "
+                    + $"but server {own.SiloId} has it with {found.Own}. Write it identically on all servers, "
+                    + $"preferably in a file (Coordinator:Cluster:SecretFile)."
                 : "The connecting server's proof does not match the cluster secret.";
         }
 
@@ -95,20 +97,20 @@ internal sealed class HandshakeListener(LinkContext context)
         Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ChallengeBytes)),
     };
 
-    private async Task<HandshakeResult?> RefuseAsync(HandshakeSocket socket, string remote, string? silo,
-        (LinkRefusal Refusal, string Message) refusal, CancellationToken deadline)
+    private async Task<HandshakeResult?> RejectAsync(HandshakeSocket socket, string remote, string? silo,
+        (LinkRefusal Rejection, string Message) rejection, CancellationToken deadline)
     {
-        Log(remote, silo, refusal);
-        LinkVerdict told = new() { Refusal = refusal.Refusal, Message = refusal.Message };
-        await socket.SendAsync(new LinkFrame { Verdict = told }, deadline);
+        Log(remote, silo, rejection);
+        LinkVerdict reported = new() { Refusal = rejection.Rejection, Message = rejection.Message };
+        await socket.SendAsync(new LinkFrame { Verdict = reported }, deadline);
         return null;
     }
 
     // The silo id comes from an unauthenticated caller, so log it only if it is the id of a configured silo.
-    private void Log(string remote, string? silo, (LinkRefusal Refusal, string Message) refusal)
+    private void Log(string remote, string? silo, (LinkRefusal Rejection, string Message) rejection)
     {
         string known = context.Options.Peers.Any(peer => peer.SiloId == silo) ? silo! : "(unknown)";
-        if (context.RefusedCallerLogLimiter.Allows(known, refusal.Refusal))
-            context.Log.RefusedCaller(remote, known, refusal.Refusal, refusal.Message);
+        if (context.RejectedCallerLogLimiter.Allows(known, rejection.Rejection))
+            context.Log.RefusedCaller(remote, known, rejection.Rejection, rejection.Message);
     }
 }

@@ -18,7 +18,7 @@ internal static class HandshakeRules
     /// </summary>
     public static bool OpensLink(string silo, string other) => string.CompareOrdinal(silo, other) < 0;
 
-    public static (LinkRefusal Refusal, string Message) Check(LinkHello hello, LinkContext context)
+    public static (LinkRefusal Rejection, string Message) Check(LinkHello hello, LinkContext context)
     {
         LinkOptions own = context.Options;
         if (hello.ProtocolVersion != LinkLimits.ProtocolVersion)
@@ -67,6 +67,7 @@ internal static class HandshakeRules
         ByteString own = context.ClusterId;
         return id.IsEmpty || own.IsEmpty || id == own
             ? null
-            : $"Two different clusters are named {name}. Server {context.Options.SiloId} has cluster id {Convert.ToHexString(own.Span)}, but the other server has {Convert.ToHexString(id.Span)}.";
+            : $"Two different clusters are named {name}. Server {context.Options.SiloId} has cluster id {Convert.ToHexString(own.Span)}, "
+                + $"but the other server has {Convert.ToHexString(id.Span)}.";
     }
 }

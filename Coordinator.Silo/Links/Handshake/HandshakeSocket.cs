@@ -11,7 +11,7 @@ namespace Coordinator.Silo.Links;
 /// </summary>
 internal sealed class HandshakeSocket(WebSocket socket)
 {
-    private readonly byte[] _incoming = new byte[LinkLimits.HandshakeMessageBytesMax];
+    private readonly byte[] _incoming = new byte[LinkLimits.MaxHandshakeMessageBytes];
 
     public WebSocket Socket => socket;
 

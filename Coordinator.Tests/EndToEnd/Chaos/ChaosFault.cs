@@ -7,7 +7,7 @@ internal enum ChaosFault
     DatabaseKilled,
     CutOff,
     SendsNothing,
-    HearsNothing,
+    IsUnreachable,
     SiloPaused,
     DatabasePaused,
 
@@ -31,7 +31,7 @@ internal static class ChaosFaults
         (ChaosFault.DatabaseKilled, 60),
         (ChaosFault.CutOff, 20),
         (ChaosFault.SendsNothing, 20),
-        (ChaosFault.HearsNothing, 20),
+        (ChaosFault.IsUnreachable, 20),
         (ChaosFault.SiloPaused, 70),
         (ChaosFault.DatabasePaused, 30),
         (ChaosFault.EverythingKilled, 10),
@@ -39,7 +39,7 @@ internal static class ChaosFaults
     ];
 
     /// <summary>The faults that require a controllable network between the servers.</summary>
-    private static readonly ChaosFault[] OfLinks = [ChaosFault.CutOff, ChaosFault.SendsNothing, ChaosFault.HearsNothing];
+    private static readonly ChaosFault[] OfLinks = [ChaosFault.CutOff, ChaosFault.SendsNothing, ChaosFault.IsUnreachable];
 
     /// <summary>
     /// The faults that the default test run injects only into servers of the cluster host. Those servers restart twice

@@ -109,7 +109,9 @@ internal sealed class ChaosLoad(
         Assert.Empty(_watchProblems);
         Assert.Empty(_resources.SelectMany(resource => resource.Violations));
         Assert.True(_watched > 0 && _resources.All(resource => resource.Updates > 0));
-        return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} fenced updates, 0 lost, {_resources.Sum(resource => resource.Refused)} rejected by the fence; {_watched} changes watched in order. Settings: {settings}. Locks: {locks}.";
+        return $"{Ledger.Writes} writes acknowledged, 0 lost, {Ledger.Uncertain} uncertain; {_resources.Sum(resource => resource.Updates)} "
+            + $"fenced updates, 0 lost, {_resources.Sum(resource => resource.Rejected)} rejected by the fence; {_watched} changes watched in order. "
+            + $"Settings: {settings}. Locks: {locks}.";
     }
 
     public async ValueTask DisposeAsync()

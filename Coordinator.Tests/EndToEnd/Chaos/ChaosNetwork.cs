@@ -34,9 +34,9 @@ internal sealed class ChaosNetwork : IAsyncDisposable
         foreach (((int dialer, int listener), LinkRelay relay) in _relays)
         {
             if (dialer == silo)
-                relay.GoSilent(fromDialer: outbound, fromListener: inbound);
+                relay.StopResponding(fromDialer: outbound, fromListener: inbound);
             else if (listener == silo)
-                relay.GoSilent(fromDialer: inbound, fromListener: outbound);
+                relay.StopResponding(fromDialer: inbound, fromListener: outbound);
         }
     }
 

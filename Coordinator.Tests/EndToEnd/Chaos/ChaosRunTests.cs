@@ -19,7 +19,7 @@ namespace Coordinator.Tests.EndToEnd.Chaos;
 [Trait("Category", "Processes")]
 public sealed class ChaosRunTests(ITestOutputHelper output)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(120);
 
     private readonly Dictionary<ChaosFault, int> _done = [];
     private int _declaredDead;
@@ -51,7 +51,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
             for (int number = 0; number < faults.Length; number++)
             {
                 await load.ProgressAsync();
-                await HurtAsync(cluster, network, load, faults[number], random);
+                await InjectFailureAsync(cluster, network, load, faults[number], random);
                 if (number % 20 == 19)
                     load.NextRound();
                 if (number % 50 == 49)
@@ -68,7 +68,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         }
     }
 
-    private async Task HurtAsync(
+    private async Task InjectFailureAsync(
         RunningCluster cluster, ChaosNetwork network, ChaosLoad load, ChaosFault fault, Random random)
     {
         bool isDatabase = fault is ChaosFault.DatabaseKilled or ChaosFault.DatabasePaused;
@@ -169,8 +169,8 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
                     postmaster.Kill();
                 await Task.Delay(length);
                 break;
-            case ChaosFault.CutOff or ChaosFault.SendsNothing or ChaosFault.HearsNothing:
-                network.CutOff(silo, outbound: fault != ChaosFault.HearsNothing, inbound: fault != ChaosFault.SendsNothing);
+            case ChaosFault.CutOff or ChaosFault.SendsNothing or ChaosFault.IsUnreachable:
+                network.CutOff(silo, outbound: fault != ChaosFault.IsUnreachable, inbound: fault != ChaosFault.SendsNothing);
                 await Task.Delay(length);
                 network.Heal();
                 break;
@@ -246,7 +246,7 @@ public sealed class ChaosRunTests(ITestOutputHelper output)
         {
             if (cluster.FindPostmaster(database) is { } found)
                 return found;
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"The PostgreSQL server of database {database} did not restart.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < WaitTimeout, $"The PostgreSQL server of database {database} did not restart.");
         }
     }
 

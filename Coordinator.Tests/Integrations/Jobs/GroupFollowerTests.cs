@@ -15,7 +15,7 @@ public sealed class GroupFollowerTests : JobTest
     public async Task A_job_update_that_arrives_before_the_response_to_the_job_registration_is_applied()
     {
         CoordinatorClient client = Cluster.CreateClient();
-        GroupFollower follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobNews(NullLogger.Instance));
+        GroupFollower follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobEventLogger(NullLogger.Instance));
         using CancellationTokenSource stopping = new();
         JobState first = New("first"), second = New("second");
         follower.Expect(first);

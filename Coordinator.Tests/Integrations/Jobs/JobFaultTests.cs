@@ -13,7 +13,7 @@ public sealed class JobFaultTests : JobTest
     public async Task A_run_on_a_paused_instance_follows_the_lost_run_policy_and_its_late_writes_are_rejected(LostRun onLostRun)
     {
         TestFence store = new();
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         foreach (string name in new[] { "one", "two", "three" })
             await StartAsync(name, job => job.OnLostRun = onLostRun);
         await Cluster.SkipAsync(Hour);
@@ -96,7 +96,7 @@ public sealed class JobFaultTests : JobTest
     [Fact]
     public async Task At_shutdown_a_run_is_canceled_early_enough_to_stop_before_the_host_shutdown_timeout()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         Task stopping = one.StopAsync();
@@ -111,7 +111,7 @@ public sealed class JobFaultTests : JobTest
     [Fact]
     public async Task A_run_that_is_lost_on_every_attempt_is_abandoned_after_the_restart_limit()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance[] instances = [await StartAsync("one", Again), await StartAsync("two", Again)];
         await Cluster.SkipAsync(Hour);
         for (int losses = 1; losses <= 3; losses++)
@@ -123,8 +123,9 @@ public sealed class JobFaultTests : JobTest
 
         Assert.Equal([1, 2, 3], Work.Runs.Select(run => run.Attempt));
         Assert.Equal([JobRunOutcome.Lost, JobRunOutcome.Lost, JobRunOutcome.Lost], await OutcomesAsync());
-        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines), line => line.Text.Contains("all Restarts have been used", StringComparison.Ordinal));
-        Assert.Contains("will not be retried", await TroubleAsync(instances[0]), StringComparison.Ordinal);
+        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines),
+            line => line.Text.Contains("all Restarts have been used", StringComparison.Ordinal));
+        Assert.Contains("will not be retried", await ProblemAsync(instances[0]), StringComparison.Ordinal);
         await Cluster.SkipAsync(Hour);
         Assert.Equal(Midnight + 2 * Hour, Work.Due[^1]);
 
@@ -134,7 +135,7 @@ public sealed class JobFaultTests : JobTest
     [Fact]
     public async Task A_container_restarted_under_the_same_name_logs_the_run_that_it_lost()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         await one.KillAsync();

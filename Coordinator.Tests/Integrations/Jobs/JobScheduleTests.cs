@@ -31,7 +31,8 @@ public sealed class JobScheduleTests
     [InlineData("30 2 * * *", "2026-10-24 12:00Z", "2026-10-25 00:30Z", "2026-10-26 01:30Z")]
     [InlineData("*/30 * * * *", "2026-03-29 00:30Z", "2026-03-29 01:00Z", "2026-03-29 01:30Z")]
     [InlineData("*/30 * * * *", "2026-10-25 00:30Z", "2026-10-25 01:00Z", "2026-10-25 01:30Z")]
-    public void Across_daylight_saving_changes_a_daily_run_is_due_once_and_a_frequent_run_keeps_its_interval(string schedule, string after, string first, string second)
+    public void Across_daylight_saving_changes_a_daily_run_is_due_once_and_a_frequent_run_keeps_its_interval(
+        string schedule, string after, string first, string second)
     {
         JobSchedule berlin = JobSchedule.Parse(schedule, "Europe/Berlin", "x");
         DateTimeOffset? due = berlin.After(Time(after));

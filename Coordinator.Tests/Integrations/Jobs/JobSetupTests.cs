@@ -63,25 +63,25 @@ public sealed class JobSetupTests : JobTest
         JobInstance one = await StartAsync("one", job => job.SucceedsWithin = TimeSpan.FromMinutes(20));
         await StartAsync("two", job => job.SucceedsWithin = TimeSpan.FromMinutes(20));
         await Cluster.SkipAsync(Hour);
-        Assert.Null(await TroubleAsync(one));
+        Assert.Null(await ProblemAsync(one));
 
         Work.Do = (_, _) => throw new InvalidOperationException("no disk");
         await Cluster.SkipAsync(Hour);
         Assert.Equal(
             "Job \"billing/hourly\": The run for 2026-03-02 02:00:00 +00:00 failed (InvalidOperationException: no disk) and will not be retried.",
-            await TroubleAsync(one));
+            await ProblemAsync(one));
 
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         await Cluster.SkipAsync(Hour + 19 * Minute);
-        Assert.EndsWith("a run was due at 2026-03-02 02:00:00 +00:00.", await TroubleAsync(one), StringComparison.Ordinal);
+        Assert.EndsWith("a run was due at 2026-03-02 02:00:00 +00:00.", await ProblemAsync(one), StringComparison.Ordinal);
         await Cluster.SkipAsync(2 * Minute);
         Assert.Equal(
             "Job \"billing/hourly\": No run has succeeded since 2026-03-02 01:00:00 +00:00, although a run was due at 2026-03-02 03:00:00 +00:00.",
-            await TroubleAsync(one));
+            await ProblemAsync(one));
         // A job that was paused deliberately is not reported as unhealthy.
         await one.Client.Jobs.PauseAsync(Name);
         await Cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
-        Assert.Null(await TroubleAsync(one));
+        Assert.Null(await ProblemAsync(one));
     }
 
     [Fact]
@@ -136,7 +136,8 @@ public sealed class JobSetupTests : JobTest
     private static ScheduledJobOptions Read(params (string Name, string Value)[] settings)
     {
         IConfiguration configuration = new ConfigurationBuilder()
-            .AddInMemoryCollection(settings.GroupBy(one => $"Jobs:X:{one.Name}").Select(one => KeyValuePair.Create(one.Key, (string?)one.Last().Value))).Build();
+            .AddInMemoryCollection(
+                settings.GroupBy(one => $"Jobs:X:{one.Name}").Select(one => KeyValuePair.Create(one.Key, (string?)one.Last().Value))).Build();
         ServiceCollection services = new();
         services.AddScheduledJob<WorkingJob>("x", configuration.GetSection("Jobs:X"));
         return services.BuildServiceProvider().GetRequiredService<IOptionsMonitor<ScheduledJobOptions>>().Get("x");
@@ -150,15 +151,15 @@ public sealed class JobSetupTests : JobTest
         public int Compare(string? x, string? y) => string.CompareOrdinal(x![..3], y![..3]);
     }
 
-    private sealed record MigrationScript(Action<string> Tell, Task Work);
+    private sealed record MigrationScript(Action<string> Report, Task Work);
 
     private sealed class Migration(MigrationScript script) : StartupTask
     {
         protected override async Task RunAsync(HoldingHandle held, CancellationToken stopping)
         {
-            script.Tell("begins");
+            script.Report("begins");
             await script.Work;
-            script.Tell("has ended");
+            script.Report("has ended");
         }
     }
 
@@ -166,7 +167,7 @@ public sealed class JobSetupTests : JobTest
     {
         protected override Task RunAsync(HoldingHandle held, CancellationToken stopping)
         {
-            script.Tell("is filled");
+            script.Report("is filled");
             return Task.CompletedTask;
         }
     }
@@ -175,7 +176,7 @@ public sealed class JobSetupTests : JobTest
     {
         public Task StartAsync(CancellationToken cancellationToken)
         {
-            script.Tell("serves");
+            script.Report("serves");
             return Task.CompletedTask;
         }
 

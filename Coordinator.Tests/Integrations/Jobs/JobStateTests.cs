@@ -16,7 +16,7 @@ public sealed class JobStateTests
     public void A_run_that_a_wrong_clock_recorded_as_ending_tomorrow_does_not_block_runs_today()
     {
         JobState state = New();
-        state.Tell(Told("01:00", Run("01:00", began: "1.01:00", ended: "1.01:05")), At("01:05"));
+        state.Report(Reported("01:00", Run("01:00", began: "1.01:00", ended: "1.01:05")), At("01:05"));
         Assert.Equal(At("02:00"), state.Next(At("01:06")).At);
         Assert.Equal(At("02:00"), state.Next(At("02:00")).Due);
     }
@@ -26,14 +26,14 @@ public sealed class JobStateTests
     {
         JobState state = New();
         state.Putting(At("01:00"));
-        state.Tell(Told("1.01:00"), At("01:00"));
-        Assert.False(state.IsToBePutAgain(At("01:00")));
+        state.Report(Reported("1.01:00"), At("01:00"));
+        Assert.False(state.NeedsRegistration(At("01:00")));
         Assert.InRange(state.Next(At("01:00")).At, At("01:00:30"), At("01:01"));
-        Assert.True(state.IsToBePutAgain(At("01:01")));
+        Assert.True(state.NeedsRegistration(At("01:01")));
         state.Putting(At("01:01"));
-        Assert.False(state.IsToBePutAgain(At("01:01")));
-        state.Tell(Told("01:01"), At("01:01"));
-        Assert.False(state.IsToBePutAgain(At("01:10")));
+        Assert.False(state.NeedsRegistration(At("01:01")));
+        state.Report(Reported("01:01"), At("01:01"));
+        Assert.False(state.NeedsRegistration(At("01:10")));
         Assert.Equal(At("02:00"), state.Next(At("01:10")).At);
     }
 
@@ -41,10 +41,10 @@ public sealed class JobStateTests
     public void A_run_that_this_instance_started_with_a_wrong_clock_does_not_block_later_runs()
     {
         JobState state = New();
-        state.Tell(Told("01:00"), At("01:00"));
+        state.Report(Reported("01:00"), At("01:00"));
         state.Started(new JobStep(At("1.01:00"), At("1.01:00"), 1, null), token: 7, At("1.01:00"));
         state.Ended();
-        state.Tell(Told("01:05"), At("01:05"));
+        state.Report(Reported("01:05"), At("01:05"));
         Assert.Equal(At("02:00"), state.Next(At("02:00")).Due);
     }
 
@@ -52,14 +52,14 @@ public sealed class JobStateTests
     public void An_instance_registers_its_schedule_again_when_no_instance_uses_the_schedule_that_replaced_it()
     {
         JobState state = New();
-        JobInfo replaced = Told("01:00");
+        JobInfo replaced = Reported("01:00");
         (replaced.Schedule, replaced.Followed) = ("30 * * * *", false);
-        state.Tell(replaced, At("01:00"));
-        Assert.True(state.IsToBePutAgain(At("01:00")));
+        state.Report(replaced, At("01:00"));
+        Assert.True(state.NeedsRegistration(At("01:00")));
         state.Putting(At("01:00"));
-        Assert.False(state.IsToBePutAgain(At("01:00")));
+        Assert.False(state.NeedsRegistration(At("01:00")));
         state.PutFailed();
-        Assert.True(state.IsToBePutAgain(At("01:00")));
+        Assert.True(state.NeedsRegistration(At("01:00")));
     }
 
     [Fact]
@@ -68,15 +68,15 @@ public sealed class JobStateTests
         JobState state = New();
         JobRunInfo failed = Run("01:00", began: "01:00", ended: "01:01");
         failed.Outcome = RunOutcome.Failed;
-        state.Tell(Told("05:10", failed), At("05:10"));
-        Assert.Null(state.FindTrouble(At("05:11")));
-        Assert.Null(state.FindTrouble(At("06:59")));
-        Assert.NotNull(state.FindTrouble(At("07:00")));
+        state.Report(Reported("05:10", failed), At("05:10"));
+        Assert.Null(state.FindProblem(At("05:11")));
+        Assert.Null(state.FindProblem(At("06:59")));
+        Assert.NotNull(state.FindProblem(At("07:00")));
     }
 
     private static JobState New() => new("x", new ScheduledJobOptions { Schedule = "0 * * * *" });
 
-    private static JobInfo Told(string dueAfter, params JobRunInfo[] runs) => new()
+    private static JobInfo Reported(string dueAfter, params JobRunInfo[] runs) => new()
     {
         Name = "x",
         Schedule = "0 * * * *",

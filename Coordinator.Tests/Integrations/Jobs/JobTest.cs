@@ -54,7 +54,7 @@ public abstract class JobTest : IAsyncLifetime
     /// <summary>
     /// Returns the problem that the instance's health check reports, or <see langword="null"/> if it is healthy.
     /// </summary>
-    private protected static async Task<string?> TroubleAsync(JobInstance instance)
+    private protected static async Task<string?> ProblemAsync(JobInstance instance)
     {
         HealthReport report = await instance.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
         return report.Status == HealthStatus.Healthy ? null : report.Entries["coordinator-jobs"].Description;

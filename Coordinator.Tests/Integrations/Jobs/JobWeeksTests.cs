@@ -98,9 +98,11 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
             int[] starts = [.. ledgers.SelectMany(ledger => ledger.Starts.Values)];
             int lost = ledgers.Sum(ledger => ledger.Lost);
             output.WriteLine(
-                $"{onLostRun}: {starts.Length} due runs, {starts.Count(count => count == 1)} started once and {starts.Count(count => count > 1)} again, {lost} lost; "
-                + $"{ledgers.Sum(ledger => ledger.Accepted)} writes accepted, {ledgers.Sum(ledger => ledger.Refused)} refused, "
-                + $"{ledgers.Sum(ledger => ledger.AcceptedLate)} late ones accepted; latest start after {ledgers.Max(ledger => ledger.WorstDelay).TotalSeconds:F2} s, "
+                $"{onLostRun}: {starts.Length} due runs, {starts.Count(count => count == 1)} started once and "
+                + $"{starts.Count(count => count > 1)} again, {lost} lost; "
+                + $"{ledgers.Sum(ledger => ledger.Accepted)} writes accepted, {ledgers.Sum(ledger => ledger.Rejected)} refused, "
+                + $"{ledgers.Sum(ledger => ledger.AcceptedLate)} late ones accepted; latest start after "
+                + $"{ledgers.Max(ledger => ledger.WorstDelay).TotalSeconds:F2} s, "
                 + $"and {ledgers.Max(ledger => ledger.WorstAfterOutage).TotalSeconds:F0} s with the outages of {Outage.TotalMinutes} minutes");
             Assert.All(ledgers, ledger => Assert.Equal((days * 3, 0), (ledger.Starts.Count, ledger.AcceptedLate)));
             Assert.Equal(onLostRun == LostRun.StartAgain ? lost : 0, starts.Sum(count => count - 1));
@@ -222,7 +224,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
         public int Accepted { get; private set; }
 
-        public int Refused { get; private set; }
+        public int Rejected { get; private set; }
 
         /// <summary>The number of writes that were accepted after a write of a later run.</summary>
         public int AcceptedLate { get; private set; }
@@ -250,7 +252,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
             {
                 if (!isAccepted)
                 {
-                    Refused++;
+                    Rejected++;
                     return;
                 }
                 Accepted++;

@@ -20,7 +20,7 @@ internal sealed class JobWork
 
     public Func<JobRun, CancellationToken, Task> Do { get; set; } = (_, _) => Task.CompletedTask;
 
-    public Task UntilToldAsync(JobRun run, CancellationToken stopping) => _isTestOver.Task.WaitAsync(stopping);
+    public Task UntilReportedAsync(JobRun run, CancellationToken stopping) => _isTestOver.Task.WaitAsync(stopping);
 
     /// <summary>Completes all runs that are still waiting, so that shutdown does not wait for them.</summary>
     public void End() => _isTestOver.TrySetResult();

@@ -24,19 +24,19 @@ public sealed class LeaderClockTests
         for (int run = 1; run <= 100; run++)
         {
             DateTimeOffset due = Start.AddMinutes(5 * run);
-            int refusals = 0;
+            int rejections = 0;
             own = Later(own, clock.OwnAt(due, own));
             while (own - ahead < due)
             {
                 clock.NotDueYet(due, own);
-                refusals++;
+                rejections++;
                 own = clock.OwnAt(due, own);
             }
             TimeSpan late = own - ahead - due;
             clock.Seen(own - ahead, own);
             // The first run may be rejected many times, because the instance has yet to learn its clock offset. An
             // instance whose clock is behind is never rejected, but starts each run late by that offset.
-            Assert.True(refusals <= (run == 1 ? 70 : 3), $"Run {run} was rejected {refusals} times.");
+            Assert.True(rejections <= (run == 1 ? 70 : 3), $"Run {run} was rejected {rejections} times.");
             Assert.InRange(late, TimeSpan.Zero, aheadSeconds < 0 ? -ahead : TimeSpan.FromSeconds(2));
         }
     }

@@ -63,7 +63,7 @@ public sealed class ScheduledJobTests : JobTest
     [Fact]
     public async Task A_run_that_exceeds_its_time_limit_is_canceled()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         await StartAsync("one", job => job.TimeLimit = TimeSpan.FromMinutes(10));
         await Cluster.SkipAsync(Hour + 9 * Minute);
         Assert.NotNull((await DescribeAsync()).Run);
@@ -123,7 +123,7 @@ public sealed class ScheduledJobTests : JobTest
     [Fact]
     public async Task A_run_stops_on_a_release_request_and_does_not_start_while_another_client_holds_its_lock()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         CoordinatorClient other = Cluster.CreateClient("old program");

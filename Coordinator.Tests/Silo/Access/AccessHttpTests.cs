@@ -42,7 +42,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     [Fact]
     public async Task A_request_with_missing_or_invalid_credentials_is_unauthorized()
     {
-        HttpAnswer nothing = await _silo.SendAsync("GET", "/v1/status");
+        HttpReply nothing = await _silo.SendAsync("GET", "/v1/status");
         Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (nothing.Status, nothing.Headers["WWW-Authenticate"]));
         Assert.Equal(HttpStatusCode.Unauthorized, (await SendAsync("GET", "/v1/status", "crd_unknown")).Status);
         Assert.Equal(HttpStatusCode.Unauthorized, (await SendAsync("GET", "/v1/status", "something else")).Status);
@@ -80,22 +80,22 @@ public sealed class AccessHttpTests : IAsyncLifetime
 
         Assert.Equal(HttpStatusCode.OK, (await SendAsync("DELETE", $"/v1/access/tokens/{id}", OperatorToken)).Status);
         // The silo caches a valid token for a short time.
-        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(1));
         while ((await PutAsync("shop/a", token)).Status != HttpStatusCode.Unauthorized)
-            await Task.Delay(100, patience.Token);
+            await Task.Delay(100, timeout.Token);
     }
 
     [Fact]
     public async Task In_a_new_cluster_without_a_policy_a_token_can_do_everything_except_administer()
     {
-        NewPeer founded = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
-        await using StateGateway group = new(CoordinationState.ReadSnapshot(founded.SnapshotData).Settings);
+        NewPeer bootstrapped = GroupBootstrap.Create(1, _ => GroupBootstrap.LocationsIn("a", 1), StateSettings.Default, DateTimeOffset.UnixEpoch).Peers[0];
+        await using StateGateway group = new(CoordinationState.ReadSnapshot(bootstrapped.SnapshotData).Settings);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(group, options =>
         {
             options.OperatorToken = OperatorToken;
             options.RequireAuthentication = true;
         });
-        Task<HttpAnswer> AskAsync(string token, string method, string path, string? json = null) =>
+        Task<HttpReply> AskAsync(string token, string method, string path, string? json = null) =>
             silo.SendAsync(method, path, json, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}"));
         string token = Text((await AskAsync(OperatorToken, "POST", "/v1/access/tokens", """{"identity": "shop-api"}""")).Json, "token");
 
@@ -108,9 +108,9 @@ public sealed class AccessHttpTests : IAsyncLifetime
         ];
         foreach ((string method, string path, string? json) in administration)
         {
-            HttpAnswer refused = await AskAsync(token, method, path, json);
-            refused.AssertProblem(ErrorCode.PermissionDenied);
-            Assert.Contains("only the operator", refused.Text, StringComparison.Ordinal);
+            HttpReply rejected = await AskAsync(token, method, path, json);
+            rejected.AssertProblem(ErrorCode.PermissionDenied);
+            Assert.Contains("only the operator", rejected.Text, StringComparison.Ordinal);
         }
         Assert.Equal(HttpStatusCode.OK, (await AskAsync(OperatorToken, "PUT", "/v1/access", """{"enabled": false}""")).Status);
         (await AskAsync(token, "GET", "/v1/access")).AssertProblem(ErrorCode.PermissionDenied);
@@ -136,8 +136,8 @@ public sealed class AccessHttpTests : IAsyncLifetime
             }),
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([group]);
-        HttpAnswer answer = await silo.SendAsync("GET", "/v1/access/tokens");
-        Assert.Equal(9999, answer.Json.GetProperty("tokens")[0].GetProperty("expiresAt").GetDateTimeOffset().Year);
+        HttpReply response = await silo.SendAsync("GET", "/v1/access/tokens");
+        Assert.Equal(9999, response.Json.GetProperty("tokens")[0].GetProperty("expiresAt").GetDateTimeOffset().Year);
 
         Command Create(long expiresUnixMs) => new()
         {
@@ -154,26 +154,28 @@ public sealed class AccessHttpTests : IAsyncLifetime
         await using HttpMemoryGateway group = new()
         {
             Querying = _ => Task.FromResult(
-                isGood ? new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop-api" } } } : new QueryAnswer { Error = ErrorCode.TokenNotFound }),
+                isGood
+                    ? new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop-api" } } }
+                    : new QueryAnswer { Error = ErrorCode.TokenNotFound }),
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([group], time: new HurriedTime());
         string session = await silo.CreateSessionAsync();
-        Task<HttpAnswer> AcquireAsync() => silo.SendAsync(
+        Task<HttpReply> AcquireAsync() => silo.SendAsync(
             "POST", "/v1/locks/shop/door/acquire", $$"""{"sessionId":"{{session}}","waitSeconds":"unbounded"}""",
             request => request.Headers.TryAddWithoutValidation("Authorization", "Bearer crd_shop"));
         await AcquireAsync();
 
-        Task<HttpAnswer> waiting = AcquireAsync();
-        Assert.True(await group.Waiting.WaitAsync(HttpTestSilo.Patience));
+        Task<HttpReply> waiting = AcquireAsync();
+        Assert.True(await group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
         int asked = group.Asked.Count;
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (group.Asked.Count < asked + 3)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
         Assert.False(waiting.IsCompleted);
         isGood = false;
 
         (await waiting).AssertProblem(ErrorCode.Unauthenticated);
-        Assert.True(await group.Abandoned.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
     }
 
     [Fact]
@@ -189,7 +191,8 @@ public sealed class AccessHttpTests : IAsyncLifetime
         Assert.Equal("The access policy does not grant \"shop-api\" the permission \"write\" for config \"other/a\".", before);
         Assert.Equal(before, after);
         Assert.Equal(
-            "The access policy does not grant \"shop-api\" the permission \"administer\". While no policy is enabled, only the operator has this permission.", Text((await SendAsync("GET", "/v1/access", token)).Json, "detail"));
+            "The access policy does not grant \"shop-api\" the permission \"administer\". While no policy is enabled, only the operator has this permission.",
+            Text((await SendAsync("GET", "/v1/access", token)).Json, "detail"));
     }
 
     [Fact]
@@ -217,7 +220,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
         });
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([first, second, third], options => options.OperatorToken = OperatorToken);
 
-        HttpAnswer put = await silo.SendAsync(
+        HttpReply put = await silo.SendAsync(
             "PUT", "/v1/access", Policy, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {OperatorToken}"));
 
         Assert.Equal(8, put.Json.GetProperty("version").GetInt32());
@@ -240,7 +243,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
         };
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([first, lost]);
 
-        HttpAnswer half = await silo.SendAsync("PUT", "/v1/access", policy);
+        HttpReply half = await silo.SendAsync("PUT", "/v1/access", policy);
         half.AssertProblem(ErrorCode.OutcomeUnknown);
         Assert.DoesNotContain("Retry-After", half.Headers.Keys);
         Assert.Contains("group 0 has it", half.Text, StringComparison.Ordinal);
@@ -296,12 +299,12 @@ public sealed class AccessHttpTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.Forbidden, (await SendAsync("GET", "/v1/config?prefix=~releases/other/", token)).Status);
 
         JsonElement changes = (await SendAsync("GET", "/v1/audit", OperatorToken)).Json.GetProperty("changes");
-        JsonElement refusal = (await SendAsync("GET", "/v1/audit/refusals", OperatorToken)).Json.GetProperty("refusals")[0];
+        JsonElement rejection = (await SendAsync("GET", "/v1/audit/refusals", OperatorToken)).Json.GetProperty("refusals")[0];
 
         JsonElement last = changes[changes.GetArrayLength() - 1];
         Assert.Equal(("shop-api", "put", "shop/a"), (Text(last, "caller"), Text(last, "action"), Text(last, "name")));
         Assert.Contains("127.0.0.1", Text(last, "address"), StringComparison.Ordinal);
-        Assert.Equal(("shop-api", "PermissionDenied", 2), (Text(refusal, "caller"), Text(refusal, "code"), refusal.GetProperty("count").GetInt32()));
+        Assert.Equal(("shop-api", "PermissionDenied", 2), (Text(rejection, "caller"), Text(rejection, "code"), rejection.GetProperty("count").GetInt32()));
         Assert.Equal(HttpStatusCode.Forbidden, (await SendAsync("GET", "/v1/audit/refusals", token)).Status);
     }
 
@@ -339,8 +342,8 @@ public sealed class AccessHttpTests : IAsyncLifetime
         return (Text(made, "token"), Text(made, "tokenId"));
     }
 
-    private Task<HttpAnswer> PutAsync(string key, string token) => SendAsync("PUT", $"/v1/config/{key}", token, "1");
+    private Task<HttpReply> PutAsync(string key, string token) => SendAsync("PUT", $"/v1/config/{key}", token, "1");
 
-    private Task<HttpAnswer> SendAsync(string method, string path, string token, string? json = null) =>
+    private Task<HttpReply> SendAsync(string method, string path, string token, string? json = null) =>
         _silo.SendAsync(method, path, json, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}"));
 }

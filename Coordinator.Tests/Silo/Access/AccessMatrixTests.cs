@@ -38,7 +38,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         Assert.Null((await SendAsync(AccessMatrix.Operator, "PUT", "/v1/access", Policy)).Code);
         foreach (string role in AccessMatrix.Roles[1..^1])
         {
-            HttpAnswer made = await SendAsync(AccessMatrix.Operator, "POST", "/v1/access/tokens", $$"""{"identity":"{{role}}"}""");
+            HttpReply made = await SendAsync(AccessMatrix.Operator, "POST", "/v1/access/tokens", $$"""{"identity":"{{role}}"}""");
             _tokens.Add(role, made.Json.GetProperty("token").GetString()!);
         }
     }
@@ -72,8 +72,10 @@ public sealed class AccessMatrixTests : IAsyncLifetime
             foreach ((string role, bool isOwn) in Cells())
             {
                 AccessTarget target = Prepare(role, isOwn);
-                HttpAnswer answer = await SendAsync(role, route, target);
-                Compare(wrong, $"{route}: {(int)answer.Status}", role, isOwn, row, answer.Code is null ? ErrorCode.Ok : Enum.Parse<ErrorCode>(answer.Code));
+                HttpReply response = await SendAsync(role, route, target);
+                Compare(wrong, $"{route}: {(int)response.Status}", role, isOwn, row, response.Code is null
+                    ? ErrorCode.Ok
+                    : Enum.Parse<ErrorCode>(response.Code));
             }
         }
         Assert.Empty(wrong);
@@ -90,8 +92,8 @@ public sealed class AccessMatrixTests : IAsyncLifetime
             foreach ((Func<AccessTarget, Command> make, AccessRow row) in AccessMatrix.Commands)
             {
                 Command command = make(Prepare(role, isOwn));
-                CommandAnswer answer = await gateway.ExecuteAsync(0, command, caller, CancellationToken.None);
-                Compare(wrong, command.OperationCase, role, isOwn, row, answer.Result.Error);
+                CommandAnswer response = await gateway.ExecuteAsync(0, command, caller, CancellationToken.None);
+                Compare(wrong, command.OperationCase, role, isOwn, row, response.Result.Error);
             }
             foreach ((Func<AccessTarget, Query> make, AccessRow row) in AccessMatrix.Queries)
             {
@@ -118,7 +120,8 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     private static void AssertAll<T>(IEnumerable<T> cases)
         where T : struct, Enum => Assert.Empty(Enum.GetValues<T>().Except([default]).Except(cases));
 
-    private static Identity IdentityOf(string role) => role == "nobody" ? new Identity() : new Identity { Name = role, Operator = role == AccessMatrix.Operator };
+    private static Identity IdentityOf(string role) =>
+        role == "nobody" ? new Identity() : new Identity { Name = role, Operator = role == AccessMatrix.Operator };
 
     private static async Task<WatchPage> FirstAsync(IAsyncEnumerable<WatchPage> pages)
     {
@@ -133,9 +136,9 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     /// </summary>
     private static void Compare(List<string> wrong, object what, string role, bool isOwn, AccessRow row, ErrorCode error)
     {
-        bool isRefused = error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound or ErrorCode.LeaseNotFound
+        bool isRejected = error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated or ErrorCode.SessionNotFound or ErrorCode.LeaseNotFound
             or ErrorCode.NotWaiting;
-        if (isRefused == row.Allows(role, isOwn))
+        if (isRejected == row.Allows(role, isOwn))
             wrong.Add($"{what} by {role} on {(isOwn ? "own" : "others'")} names returned {error}");
     }
 
@@ -171,7 +174,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         return _group.Log.Apply(command).Result;
     }
 
-    private Task<HttpAnswer> SendAsync(string role, string route, AccessTarget target)
+    private Task<HttpReply> SendAsync(string role, string route, AccessTarget target)
     {
         string[] parts = route.Split(' ');
         string path = parts[1].Replace("{name}", target.Name, StringComparison.Ordinal).Replace("{id}", $"{target.SessionId}", StringComparison.Ordinal)
@@ -192,7 +195,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         .Replace("\"sessionId\":\"7\"", $"\"sessionId\":\"{target.SessionId}\"", StringComparison.Ordinal)
         .Replace("\"leaseId\":\"7\"", $"\"leaseId\":\"{target.LeaseId}\"", StringComparison.Ordinal);
 
-    private Task<HttpAnswer> SendAsync(string role, string method, string path, string? json) => _silo.SendAsync(method, path, json, request =>
+    private Task<HttpReply> SendAsync(string role, string method, string path, string? json) => _silo.SendAsync(method, path, json, request =>
     {
         if (_tokens.TryGetValue(role, out string? token))
             request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}");

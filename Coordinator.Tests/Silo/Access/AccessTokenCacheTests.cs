@@ -7,19 +7,19 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests the token cache of a silo whose replica is out of date and whose peers do not respond.</summary>
 public sealed class AccessTokenCacheTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly TaskCompletionSource<QueryAnswer> _never = new();
 
     [Fact]
     public async Task A_token_that_the_local_replica_knows_is_accepted_even_after_an_earlier_lookup_was_canceled()
     {
-        await using HttpMemoryGateway group = GroupThatAnswers(new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop" } } });
+        await using HttpMemoryGateway group = RespondingGroup(new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop" } } });
         AccessTokenCache cache = new(group, TimeProvider.System);
         using CancellationTokenSource hurried = new(TimeSpan.FromMilliseconds(10));
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cache.FindAsync("crd_a", "", hurried.Token));
 
-        Assert.Equal("shop", (await cache.FindAsync("crd_a", "", CancellationToken.None).WaitAsync(Patience)).Token?.Identity);
+        Assert.Equal("shop", (await cache.FindAsync("crd_a", "", CancellationToken.None).WaitAsync(WaitTimeout)).Token?.Identity);
         int asked = group.Asked.Count;
         Assert.Equal("shop", (await cache.FindAsync("crd_a", "", CancellationToken.None)).Token?.Identity);
         Assert.Equal(asked, group.Asked.Count);
@@ -28,8 +28,9 @@ public sealed class AccessTokenCacheTests
     [Fact]
     public async Task A_token_that_the_local_replica_does_not_know_reports_NoQuorum_because_it_might_be_new()
     {
-        await using HttpMemoryGateway group = GroupThatAnswers(new QueryAnswer { Error = ErrorCode.TokenNotFound });
-        Assert.Equal((null, ErrorCode.NoQuorum), await new AccessTokenCache(group, TimeProvider.System).FindAsync("crd_a", "", CancellationToken.None).WaitAsync(Patience));
+        await using HttpMemoryGateway group = RespondingGroup(new QueryAnswer { Error = ErrorCode.TokenNotFound });
+        Assert.Equal((null, ErrorCode.NoQuorum),
+            await new AccessTokenCache(group, TimeProvider.System).FindAsync("crd_a", "", CancellationToken.None).WaitAsync(WaitTimeout));
     }
 
     [Fact]
@@ -51,7 +52,7 @@ public sealed class AccessTokenCacheTests
     [InlineData(false)]
     public async Task Lookups_for_an_address_with_many_invalid_tokens_are_throttled_but_still_find_a_valid_token(bool isCurrent)
     {
-        const int AtOnce = TokenSender.PerSecondMax + 1, Sent = 200;
+        const int AtOnce = TokenSender.MaxPerSecond + 1, Sent = 200;
         TaskCompletionSource quorum = new();
         await using HttpMemoryGateway group = new()
         {
@@ -81,11 +82,11 @@ public sealed class AccessTokenCacheTests
         Assert.Equal(2 + AtOnce, AskedQuorum());
 
         quorum.SetResult();
-        Assert.Equal("shop", (await good.WaitAsync(Patience)).Token?.Identity);
-        Assert.All(await Task.WhenAll(wrong).WaitAsync(Patience), found => Assert.Equal((null, ErrorCode.Ok), found));
-        ErrorCode[] answers = [.. (await Task.WhenAll(more).WaitAsync(Patience)).Select(found => found.Error)];
-        Assert.Equal(Sent - (TokenSender.LineMax - 2), answers.Count(answer => answer == ErrorCode.Overloaded));
-        await elsewhere.WaitAsync(Patience);
+        Assert.Equal("shop", (await good.WaitAsync(WaitTimeout)).Token?.Identity);
+        Assert.All(await Task.WhenAll(wrong).WaitAsync(WaitTimeout), found => Assert.Equal((null, ErrorCode.Ok), found));
+        ErrorCode[] responses = [.. (await Task.WhenAll(more).WaitAsync(WaitTimeout)).Select(found => found.Error)];
+        Assert.Equal(Sent - (TokenSender.MaxLine - 2), responses.Count(response => response == ErrorCode.Overloaded));
+        await elsewhere.WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -99,7 +100,7 @@ public sealed class AccessTokenCacheTests
         AccessTokenCache cache = new(group, new StoppedTime());
         for (int i = 0; i < 200; i++)
             _ = cache.FindAsync($"crd_{i}", "10.0.0.9", CancellationToken.None);
-        Assert.Equal("shop", (await cache.FindAsync("crd_good", "10.0.0.9", CancellationToken.None).WaitAsync(Patience)).Token?.Identity);
+        Assert.Equal("shop", (await cache.FindAsync("crd_good", "10.0.0.9", CancellationToken.None).WaitAsync(WaitTimeout)).Token?.Identity);
     }
 
     [Fact]
@@ -114,18 +115,18 @@ public sealed class AccessTokenCacheTests
         StoppedTime time = new();
         AccessTokenCache cache = new(group, time);
         Assert.Equal("shop", (await cache.FindAsync("crd_a", "10.0.0.9", CancellationToken.None)).Token?.Identity);
-        Assert.True(await cache.IsStillGoodAsync("crd_a", CancellationToken.None));
+        Assert.True(await cache.IsStillValidAsync("crd_a", CancellationToken.None));
         hasEnded = true;
         time.Pass(AccessTokenCache.FoundFor);
         Assert.Equal((null, ErrorCode.Ok), await cache.FindAsync("crd_a", "10.0.0.9", CancellationToken.None));
         time.Pass(AccessTokenCache.FoundFor);
         for (int i = 0; i < 200; i++)
         {
-            isSlow = i >= TokenSender.PerSecondMax;
+            isSlow = i >= TokenSender.MaxPerSecond;
             _ = cache.FindAsync($"crd_{i}", "10.0.0.9", CancellationToken.None);
         }
 
-        Assert.False(await cache.IsStillGoodAsync("crd_a", CancellationToken.None).WaitAsync(Patience));
+        Assert.False(await cache.IsStillValidAsync("crd_a", CancellationToken.None).WaitAsync(WaitTimeout));
     }
 
     private static bool IsOf(string token, Query query) => query.FindAccessToken.Hash == AccessTokenCache.HashOf(token);
@@ -134,7 +135,7 @@ public sealed class AccessTokenCacheTests
 
     private static QueryAnswer Wrong() => new() { Error = ErrorCode.TokenNotFound };
 
-    private HttpMemoryGateway GroupThatAnswers(QueryAnswer here) => new()
+    private HttpMemoryGateway RespondingGroup(QueryAnswer here) => new()
     {
         IsCurrent = false,
         Querying = query => query.Serializable ? Task.FromResult(here) : _never.Task,

@@ -67,12 +67,12 @@ public sealed class ClientCertificateTests : IAsyncLifetime
     [Fact]
     public async Task A_client_certificate_cannot_make_the_silo_download_its_issuer()
     {
-        using TcpListener silent = new(IPAddress.Loopback, 0);
-        silent.Start();
-        X509AuthorityInformationAccessExtension issuers = new(ocspUris: null, caIssuersUris: [$"http://{silent.LocalEndpoint}/ca.crt"]);
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        X509AuthorityInformationAccessExtension issuers = new(ocspUris: null, caIssuersUris: [$"http://{unresponsive.LocalEndpoint}/ca.crt"]);
         Assert.Equal("shop-api of ", await AskAsync(Make("clients", "CN=shop-api", ForClients, issuers)));
         await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(Make("strangers", "CN=shop-api", ForClients, issuers)));
-        Assert.False(silent.Pending());
+        Assert.False(unresponsive.Pending());
     }
 
     private async Task<string> AskAsync(X509Certificate2? certificate)

@@ -88,11 +88,11 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [InlineData("POST", "/v1/sessions", HttpStatusCode.BadRequest)]
     public async Task An_allowed_origin_can_read_every_response_and_its_headers(string method, string path, HttpStatusCode status)
     {
-        HttpAnswer answer = await SendFromAsync(method, path, "https://console.example");
-        Assert.Equal(status, answer.Status);
-        Assert.Equal(("https://console.example", "Origin"), (answer.Headers["Access-Control-Allow-Origin"], answer.Headers["Vary"]));
-        string[] exposed = answer.Headers["Access-Control-Expose-Headers"].Split(", ");
-        Assert.All(answer.Headers.Keys.Where(name => name is "ETag" || name.StartsWith("X-", StringComparison.Ordinal)),
+        HttpReply response = await SendFromAsync(method, path, "https://console.example");
+        Assert.Equal(status, response.Status);
+        Assert.Equal(("https://console.example", "Origin"), (response.Headers["Access-Control-Allow-Origin"], response.Headers["Vary"]));
+        string[] exposed = response.Headers["Access-Control-Expose-Headers"].Split(", ");
+        Assert.All(response.Headers.Keys.Where(name => name is "ETag" || name.StartsWith("X-", StringComparison.Ordinal)),
             name => Assert.Contains(name, exposed));
     }
 
@@ -102,33 +102,33 @@ public sealed class HttpGuardTests : IAsyncLifetime
     public async Task An_origin_that_is_allowed_by_a_wildcard_or_another_spelling_can_read_responses(string allowed)
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.AllowedOrigins = [allowed]);
-        Task<HttpAnswer> SendAsync(string method) => silo.SendAsync(method, "/v1/config", null, request =>
+        Task<HttpReply> SendAsync(string method) => silo.SendAsync(method, "/v1/config", null, request =>
         {
             request.Headers.Add("Origin", "https://console.example");
             request.Headers.Add("Access-Control-Request-Method", "PUT");
         });
         foreach ((string method, HttpStatusCode status) in new[] { ("GET", HttpStatusCode.OK), ("OPTIONS", HttpStatusCode.NoContent) })
         {
-            HttpAnswer answer = await SendAsync(method);
-            Assert.Equal((status, "https://console.example"), (answer.Status, answer.Headers.GetValueOrDefault("Access-Control-Allow-Origin")));
+            HttpReply response = await SendAsync(method);
+            Assert.Equal((status, "https://console.example"), (response.Status, response.Headers.GetValueOrDefault("Access-Control-Allow-Origin")));
         }
     }
 
     [Fact]
     public async Task A_preflight_request_returns_the_methods_and_headers_that_an_allowed_origin_can_send()
     {
-        Task<HttpAnswer> AskAsync(string origin) => _silo.SendAsync("OPTIONS", "/v1/config/k", null, request =>
+        Task<HttpReply> AskAsync(string origin) => _silo.SendAsync("OPTIONS", "/v1/config/k", null, request =>
         {
             request.Headers.Add("Origin", origin);
             request.Headers.Add("Access-Control-Request-Method", "PUT");
             request.Headers.Add("Access-Control-Request-Headers", "content-type,if-match");
         });
-        HttpAnswer allowed = await AskAsync("https://console.example");
+        HttpReply allowed = await AskAsync("https://console.example");
         Assert.Equal((HttpStatusCode.NoContent, "https://console.example"), (allowed.Status, allowed.Headers["Access-Control-Allow-Origin"]));
         Assert.Contains("PUT", allowed.Headers["Access-Control-Allow-Methods"], StringComparison.Ordinal);
         Assert.Contains("If-Match", allowed.Headers["Access-Control-Allow-Headers"], StringComparison.Ordinal);
 
-        HttpAnswer foreign = await AskAsync("https://evil.example");
+        HttpReply foreign = await AskAsync("https://evil.example");
         foreign.AssertProblem(ErrorCode.ForbiddenOrigin);
         Assert.DoesNotContain("Access-Control-Allow-Origin", foreign.Headers.Keys);
     }
@@ -136,18 +136,18 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [Fact]
     public async Task A_page_from_a_foreign_origin_cannot_open_a_WebSocket()
     {
-        WebSocketException refused = await Assert.ThrowsAsync<WebSocketException>(() =>
+        WebSocketException rejected = await Assert.ThrowsAsync<WebSocketException>(() =>
             _silo.OpenSocketAsync(options => options.SetRequestHeader("Origin", "https://evil.example")));
-        Assert.Contains("403", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("403", rejected.Message, StringComparison.Ordinal);
         using ClientWebSocket own = await _silo.OpenSocketAsync(options =>
             options.SetRequestHeader("Origin", $"http://127.0.0.1:{_silo.Address.Port}"));
         Assert.Equal(WebSocketState.Open, own.State);
     }
 
-    private Task<HttpAnswer> GetAsync(string host) =>
+    private Task<HttpReply> GetAsync(string host) =>
         _silo.SendRawAsync($"GET /v1/status HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
 
-    private Task<HttpAnswer> SendFromAsync(string method, string path, string origin) => _silo.SendRawAsync(
+    private Task<HttpReply> SendFromAsync(string method, string path, string origin) => _silo.SendRawAsync(
         $"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{_silo.Address.Port}\r\nOrigin: {origin}\r\nConnection: close\r\n"
         + "Content-Length: 0\r\n\r\n");
 }

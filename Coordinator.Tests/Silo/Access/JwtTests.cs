@@ -32,7 +32,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
             options.RequireAuthentication = true;
             options.Jwt = new JwtOptions(Issuer, Audience, KeysFile);
         });
-        HttpAnswer policy = await SendAsync("PUT", "/v1/access", OperatorToken, """
+        HttpReply policy = await SendAsync("PUT", "/v1/access", OperatorToken, """
             {
               "roles": [{"name": "shop", "grants": [{"permissions": ["read", "write"], "prefix": "shop/"}]}],
               "bindings": [{"role": "shop", "groups": ["services"]}]
@@ -56,24 +56,24 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task All_callers_promptly_get_an_error_when_the_identity_provider_is_unresponsive()
     {
-        using TcpListener silent = new(IPAddress.Loopback, 0);
-        silent.Start();
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options =>
         {
             options.RequireAuthentication = true;
-            options.Jwt = new JwtOptions($"http://{silent.LocalEndpoint}", Audience, null);
+            options.Jwt = new JwtOptions($"http://{unresponsive.LocalEndpoint}", Audience, null);
         });
         string token = Token();
 
         // Each request, including those of the second round, must complete within the test client's timeout.
         for (int round = 0; round < 2; round++)
         {
-            HttpAnswer[] answers = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ =>
+            HttpReply[] responses = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ =>
                 silo.SendAsync("GET", "/v1/status", null, request => request.Headers.Add("Authorization", $"Bearer {token}"))));
-            Assert.All(answers, answer =>
+            Assert.All(responses, response =>
             {
-                Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.Status);
-                Assert.Contains("identity provider", answer.Text, StringComparison.Ordinal);
+                Assert.Equal(HttpStatusCode.ServiceUnavailable, response.Status);
+                Assert.Contains("identity provider", response.Text, StringComparison.Ordinal);
             });
         }
     }
@@ -93,16 +93,16 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
         using var other = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         DateTime now = DateTime.UtcNow;
 
-        await RefusedAsync("another audience", Token(audience: "billing"));
-        await RefusedAsync("issued by another issuer", Token(issuer: "https://other.example"));
-        await RefusedAsync("expired", Token(begins: now.AddHours(-2), ends: now.AddHours(-1)));
-        await RefusedAsync("not valid yet", Token(begins: now.AddHours(1), ends: now.AddHours(2)));
-        await RefusedAsync("not signed by the issuer", Token(key: other));
-        await RefusedAsync("\"sub\"", Token(subject: ""));
+        await RejectedAsync("another audience", Token(audience: "billing"));
+        await RejectedAsync("issued by another issuer", Token(issuer: "https://other.example"));
+        await RejectedAsync("expired", Token(begins: now.AddHours(-2), ends: now.AddHours(-1)));
+        await RejectedAsync("not valid yet", Token(begins: now.AddHours(1), ends: now.AddHours(2)));
+        await RejectedAsync("not signed by the issuer", Token(key: other));
+        await RejectedAsync("\"sub\"", Token(subject: ""));
         string[] parts = Token().Split('.');
-        await RefusedAsync("not signed by the issuer", $"{Base64UrlEncoder.Encode("""{"alg":"none"}""")}.{parts[1]}.");
-        await RefusedAsync("not signed by the issuer", $"{parts[0]}.{parts[1]}.");
-        await RefusedAsync("not signed by the issuer", "a.b.c");
+        await RejectedAsync("not signed by the issuer", $"{Base64UrlEncoder.Encode("""{"alg":"none"}""")}.{parts[1]}.");
+        await RejectedAsync("not signed by the issuer", $"{parts[0]}.{parts[1]}.");
+        await RejectedAsync("not signed by the issuer", "a.b.c");
     }
 
     [Fact]
@@ -111,24 +111,25 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
         using var next = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         WriteKeys(next);
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("shop/a", Token(key: next))).Status);
-        await RefusedAsync("not signed by the issuer", Token());
+        await RejectedAsync("not signed by the issuer", Token());
 
         File.Delete(KeysFile);
-        HttpAnswer answer = await PutAsync("shop/a", Token(key: next));
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.Status);
-        Assert.Contains("keys cannot be read", answer.Text, StringComparison.Ordinal);
+        HttpReply response = await PutAsync("shop/a", Token(key: next));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, response.Status);
+        Assert.Contains("keys cannot be read", response.Text, StringComparison.Ordinal);
     }
 
-    private async Task RefusedAsync(string reason, string token)
+    private async Task RejectedAsync(string reason, string token)
     {
-        HttpAnswer answer = await PutAsync("shop/a", token);
-        Assert.Equal(HttpStatusCode.Unauthorized, answer.Status);
-        Assert.Contains(reason, answer.Text.Replace("\\u0022", "\"", StringComparison.Ordinal).Replace("\\\"", "\"", StringComparison.Ordinal), StringComparison.Ordinal);
+        HttpReply response = await PutAsync("shop/a", token);
+        Assert.Equal(HttpStatusCode.Unauthorized, response.Status);
+        Assert.Contains(reason, response.Text.Replace("\\u0022", "\"", StringComparison.Ordinal).Replace("\\\"", "\"", StringComparison.Ordinal),
+            StringComparison.Ordinal);
     }
 
-    private Task<HttpAnswer> PutAsync(string key, string token) => SendAsync("PUT", $"/v1/config/{key}", token, "1");
+    private Task<HttpReply> PutAsync(string key, string token) => SendAsync("PUT", $"/v1/config/{key}", token, "1");
 
-    private Task<HttpAnswer> SendAsync(string method, string path, string token, string? body = null) =>
+    private Task<HttpReply> SendAsync(string method, string path, string token, string? body = null) =>
         _silo.SendAsync(method, path, body, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}"));
 
     private void WriteKeys(ECDsa key)

@@ -41,8 +41,8 @@ public sealed class QuotaHttpTests : IAsyncLifetime
         await SendAsync("POST", "/v1/locks/a/acquire", _token, $$"""{"sessionId":"{{session}}"}""");
         await SendAsync("PUT", "/v1/config/shop/a", _token, "1");
 
-        HttpAnswer holding = await SendAsync("POST", "/v1/locks/b/acquire", _token, $$"""{"sessionId":"{{session}}"}""");
-        HttpAnswer key = await SendAsync("PUT", "/v1/config/shop/b", _token, "1");
+        HttpReply holding = await SendAsync("POST", "/v1/locks/b/acquire", _token, $$"""{"sessionId":"{{session}}"}""");
+        HttpReply key = await SendAsync("PUT", "/v1/config/shop/b", _token, "1");
 
         holding.AssertProblem(ErrorCode.QuotaExceeded);
         Assert.Equal("""{"identity":"shop","kind":"holdings","limit":1}""", holding.Json.GetProperty("quota").GetRawText());
@@ -118,13 +118,13 @@ public sealed class QuotaHttpTests : IAsyncLifetime
         using (EventReader first = await EventReader.OpenAsync(silo.Client, "/v1/config?watch=true"))
         {
             await first.NextAsync();
-            HttpAnswer second = await silo.SendAsync("GET", "/v1/config?watch=true");
+            HttpReply second = await silo.SendAsync("GET", "/v1/config?watch=true");
             second.AssertProblem(ErrorCode.QuotaExceeded);
             Assert.Equal("""{"identity":"","kind":"watches","limit":1}""", second.Json.GetProperty("quota").GetRawText());
         }
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while ((await silo.SendAsync("HEAD", "/v1/config?watch=true")).Status != HttpStatusCode.OK)
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 
     [Fact]
@@ -134,9 +134,9 @@ public sealed class QuotaHttpTests : IAsyncLifetime
         await using HttpMemoryGateway early = new();
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(early);
 
-        HttpAnswer refused = await silo.SendAsync("PUT", "/v1/access", """{"quotas":[{"everybody":true,"keys":1}]}""");
+        HttpReply rejected = await silo.SendAsync("PUT", "/v1/access", """{"quotas":[{"everybody":true,"keys":1}]}""");
 
-        refused.AssertProblem(ErrorCode.MemberNotUpgraded);
+        rejected.AssertProblem(ErrorCode.MemberNotUpgraded);
         Assert.Empty(early.Proposed);
     }
 
@@ -171,6 +171,6 @@ public sealed class QuotaHttpTests : IAsyncLifetime
     private async Task<string> SessionAsync() =>
         (await SendAsync("POST", "/v1/sessions", _token, """{"ttlSeconds":60}""")).Json.GetProperty("sessionId").GetString()!;
 
-    private Task<HttpAnswer> SendAsync(string method, string path, string token, string? json = null) =>
+    private Task<HttpReply> SendAsync(string method, string path, string token, string? json = null) =>
         _silo.SendAsync(method, path, json, request => request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}"));
 }

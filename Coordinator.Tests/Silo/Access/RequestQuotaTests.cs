@@ -16,21 +16,21 @@ public sealed class RequestQuotaTests
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(PerSecond);
-        CheckedGateway gateway = new([group], new(), NullLogger.Instance, refusals: null, quota);
+        CheckedGateway gateway = new([group], new(), NullLogger.Instance, rejections: null, quota);
         Caller greedy = CallerOf("greedy"), modest = CallerOf("modest");
 
-        List<QueryAnswer> answers = [];
-        while (answers.Count < 10 * PerSecond)
-            answers.Add(await AskAsync(gateway, greedy));
-        QueryAnswer refused = answers.Last(answer => answer.Error == ErrorCode.Overloaded);
-        Assert.Contains("greedy", refused.Message, StringComparison.Ordinal);
-        Assert.All(answers.Take(PerSecond), answer => Assert.Equal(ErrorCode.KeyNotFound, answer.Error));
+        List<QueryAnswer> responses = [];
+        while (responses.Count < 10 * PerSecond)
+            responses.Add(await AskAsync(gateway, greedy));
+        QueryAnswer rejected = responses.Last(response => response.Error == ErrorCode.Overloaded);
+        Assert.Contains("greedy", rejected.Message, StringComparison.Ordinal);
+        Assert.All(responses.Take(PerSecond), response => Assert.Equal(ErrorCode.KeyNotFound, response.Error));
         Assert.Equal(ErrorCode.KeyNotFound, (await AskAsync(gateway, modest)).Error);
 
         // The token bucket refills after a while.
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(30));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while ((await AskAsync(gateway, greedy)).Error == ErrorCode.Overloaded)
-            await Task.Delay(50, patience.Token);
+            await Task.Delay(50, timeout.Token);
     }
 
     [Fact]
@@ -49,14 +49,14 @@ public sealed class RequestQuotaTests
     {
         await using StateGateway group = new();
         using RequestQuota quota = new(1);
-        CheckedGateway gateway = new([group], new(), NullLogger.Instance, refusals: null, quota);
+        CheckedGateway gateway = new([group], new(), NullLogger.Instance, rejections: null, quota);
         Caller caller = CallerOf("greedy");
 
         for (int i = 0; i < 20; i++)
         {
             Command release = new() { SessionId = 1, RequestId = 1, ReleaseLock = new ReleaseLock { Name = "a", Token = 1 } };
-            CommandAnswer answer = await gateway.ExecuteAsync(0, release, caller, CancellationToken.None);
-            Assert.NotEqual(ErrorCode.Overloaded, answer.Result.Error);
+            CommandAnswer response = await gateway.ExecuteAsync(0, release, caller, CancellationToken.None);
+            Assert.NotEqual(ErrorCode.Overloaded, response.Result.Error);
         }
     }
 
@@ -64,12 +64,12 @@ public sealed class RequestQuotaTests
     public async Task An_HTTP_request_that_exceeds_the_rate_limit_gets_a_Retry_After_header()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.RequestsPerSecondMax = 1);
-        HttpAnswer answer;
+        HttpReply response;
         do
-            answer = await silo.SendAsync("GET", "/v1/config/a");
-        while (answer.Status != HttpStatusCode.ServiceUnavailable);
-        Assert.Equal("1", answer.Headers["Retry-After"]);
-        Assert.Contains("127.0.0.1", answer.Text, StringComparison.Ordinal);
+            response = await silo.SendAsync("GET", "/v1/config/a");
+        while (response.Status != HttpStatusCode.ServiceUnavailable);
+        Assert.Equal("1", response.Headers["Retry-After"]);
+        Assert.Contains("127.0.0.1", response.Text, StringComparison.Ordinal);
     }
 
     private static Caller CallerOf(string name) => new(new Identity { Name = name });

@@ -41,9 +41,9 @@ public sealed class SecretValueTests
         await first.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
 
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey]);
-        HttpAnswer answer = await other.SendAsync("GET", "/v1/config/secrets/password");
-        Assert.Equal(HttpStatusCode.InternalServerError, answer.Status);
-        Assert.Contains("lacks the key", answer.Text, StringComparison.Ordinal);
+        HttpReply response = await other.SendAsync("GET", "/v1/config/secrets/password");
+        Assert.Equal(HttpStatusCode.InternalServerError, response.Status);
+        Assert.Contains("lacks the key", response.Text, StringComparison.Ordinal);
 
         await using HttpTestSilo renewed = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey, Key]);
         Assert.Equal("hunter2", (await renewed.SendAsync("GET", "/v1/config/secrets/password")).Text);
@@ -86,9 +86,9 @@ public sealed class SecretValueTests
         // .NET client switch to another silo.
         group.SecretKeys = () => [new SiloSecretKey("first", new SecretKey(Key.Span).Id)];
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
-        HttpAnswer refused = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
-        refused.AssertProblem(ErrorCode.StorageUnavailable);
-        Assert.Contains("server first", refused.Text, StringComparison.Ordinal);
+        HttpReply rejected = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
+        rejected.AssertProblem(ErrorCode.StorageUnavailable);
+        Assert.Contains("server first", rejected.Text, StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/plain", "visible")).Status);
         Assert.Equal("hunter2", (await first.SendAsync("GET", "/v1/config/secrets/password")).Text);
     }
@@ -102,12 +102,12 @@ public sealed class SecretValueTests
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey]);
         await other.SendAsync("PUT", "/v1/config/plain", "visible");
 
-        HttpAnswer list = await other.SendAsync("GET", "/v1/config");
+        HttpReply list = await other.SendAsync("GET", "/v1/config");
         Assert.Equal(HttpStatusCode.OK, list.Status);
         Assert.Contains("visible", list.Text, StringComparison.Ordinal);
         Assert.Contains("\"secret\":true", list.Text, StringComparison.Ordinal);
 
-        HttpAnswer shown = await other.SendAsync("GET", "/v1/config?secrets=true");
+        HttpReply shown = await other.SendAsync("GET", "/v1/config?secrets=true");
         shown.AssertProblem(ErrorCode.Internal);
         Assert.Contains("secrets/password", shown.Text, StringComparison.Ordinal);
     }
@@ -132,7 +132,10 @@ public sealed class SecretValueTests
     {
         SecretValues secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
         PutConfig put = new() { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") };
-        Command command = new() { Transaction = new Transaction { Then = { new ConfigOperation { Put = put } }, Else = { new ConfigOperation { Put = put } } } };
+        Command command = new()
+        {
+            Transaction = new Transaction { Then = { new ConfigOperation { Put = put } }, Else = { new ConfigOperation { Put = put } } },
+        };
 
         Command kept = secrets.Protect(command);
         Assert.Equal("hunter2", put.Value.ToStringUtf8());

@@ -63,11 +63,11 @@ public sealed class BackupScheduleTests : IDisposable
         _time.Pass(TimeSpan.FromDays(3));
         await MakeAsync("2024-10-05T00-00-00Z");
         HttpMemoryGateway group = new() { Saving = Whole };
-        await using (BackupSchedule schedule = Start([group], isMaker: false))
+        await using (BackupSchedule schedule = Start([group], isBackupOwner: false))
         {
-            using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+            using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
             while (schedule.Age == TimeSpan.Zero)
-                await Task.Delay(5, patience.Token);
+                await Task.Delay(5, timeout.Token);
             Assert.Equal(_time.GetUtcNow() - new DateTimeOffset(2024, 10, 5, 0, 0, 0, TimeSpan.Zero), schedule.Age);
         }
         Assert.Empty(group.Saved);
@@ -87,12 +87,12 @@ public sealed class BackupScheduleTests : IDisposable
             },
         };
         BackupSchedule schedule = Start([large]);
-        Assert.True(begun.Wait(HttpTestSilo.Patience));
-        await schedule.DisposeAsync().AsTask().WaitAsync(HttpTestSilo.Patience);
+        Assert.True(begun.Wait(HttpTestSilo.WaitTimeout));
+        await schedule.DisposeAsync().AsTask().WaitAsync(HttpTestSilo.WaitTimeout);
         go.Set();
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (Directory.EnumerateFileSystemEntries(_folder).Any())
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
     }
 
     private async Task<string> MakeAsync(string name)
@@ -104,13 +104,13 @@ public sealed class BackupScheduleTests : IDisposable
 
     private static SavedGroup Whole() => new(ErrorCode.Ok, "", SavedStates.Small());
 
-    private BackupSchedule Start(IReadOnlyList<GroupGateway> groups, bool isMaker = true) => new(
-        new BackupOptions(_folder, TimeSpan.FromDays(1), 1), SavedStates.Small().ClusterId, groups, () => isMaker, new EventLog(_events), _time);
+    private BackupSchedule Start(IReadOnlyList<GroupGateway> groups, bool isBackupOwner = true) => new(
+        new BackupOptions(_folder, TimeSpan.FromDays(1), 1), SavedStates.Small().ClusterId, groups, () => isBackupOwner, new EventLog(_events), _time);
 
     private async Task SeenAsync(int happened)
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (!_events.ContainsKey(happened))
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
     }
 }

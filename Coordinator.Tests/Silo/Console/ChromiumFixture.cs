@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Silo;
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes the fields.")]
 public sealed class ChromiumFixture : IAsyncLifetime
 {
-    private const int PatienceMs = 30_000;
+    private const int TimeoutMs = 30_000;
 
     private IPlaywright? _playwright;
     private IBrowser? _browser;
@@ -15,7 +15,7 @@ public sealed class ChromiumFixture : IAsyncLifetime
     {
         if (ChromiumFactAttribute.Program is not { } program)
             return;
-        Assertions.SetDefaultExpectTimeout(PatienceMs);
+        Assertions.SetDefaultExpectTimeout(TimeoutMs);
         _playwright = await Playwright.CreateAsync();
         _browser = await _playwright.Chromium.LaunchAsync(new BrowserTypeLaunchOptions
         {
@@ -35,7 +35,7 @@ public sealed class ChromiumFixture : IAsyncLifetime
     public async Task<IPage> OpenAsync(Uri address)
     {
         IPage page = await _browser!.NewPageAsync();
-        page.SetDefaultTimeout(PatienceMs);
+        page.SetDefaultTimeout(TimeoutMs);
         await page.GotoAsync(address.AbsoluteUri);
         return page;
     }

@@ -30,12 +30,12 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
-        ILocator answer = page.Locator(".answer");
+        ILocator response = page.Locator(".answer");
 
         await FindAsync(page, "orders/42");
-        await Expect(answer).ToContainTextAsync("worker-2 shipping has held this resource");
-        await Expect(answer).ToContainTextAsync("The holder is waiting for stock");
-        await Expect(answer).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
+        await Expect(response).ToContainTextAsync("worker-2 shipping has held this resource");
+        await Expect(response).ToContainTextAsync("The holder is waiting for stock");
+        await Expect(response).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
         await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiters in queue order" })).ToContainTextAsync("api-1");
         await Expect(page.Locator(".graph .node.cause")).ToContainTextAsync("worker-1");
 
@@ -120,7 +120,18 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await PutAsync(Markup, Markup);
         IPage page = await chromium.OpenAsync(_silo.Address);
         string name = Uri.EscapeDataString(Markup);
-        foreach (string view in new[] { "", "held", "waits", "sessions", "config", $"sessions/{holder}", $"held/lock/{name}", $"key/{name}", $"find/{Uri.EscapeDataString("<img")}" })
+        foreach (string view in new[]
+        {
+            "",
+            "held",
+            "waits",
+            "sessions",
+            "config",
+            $"sessions/{holder}",
+            $"held/lock/{name}",
+            $"key/{name}",
+            $"find/{Uri.EscapeDataString("<img")}",
+        })
         {
             await GoAsync(page, $"#/{view}");
             await Expect(page.Locator("main")).ToContainTextAsync(Markup);
@@ -208,10 +219,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
-        TaskCompletionSource answered = new();
+        TaskCompletionSource responded = new();
         await page.RouteAsync("**/request-release", async route =>
         {
-            await answered.Task;
+            await responded.Task;
             await route.AbortAsync();
         });
         await page.GetByRole(AriaRole.Button, new() { Name = "Request release…" }).ClickAsync();
@@ -221,7 +232,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(cancel).ToBeDisabledAsync();
         await page.Keyboard.PressAsync("Escape");
         await page.Keyboard.PressAsync("Escape");
-        answered.SetResult();
+        responded.SetResult();
         await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been applied");
         await cancel.ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
@@ -424,10 +435,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         return result;
     }
 
-    private async Task<HttpAnswer> SendAsOperatorAsync(string method, string path, string json)
+    private async Task<HttpReply> SendAsOperatorAsync(string method, string path, string json)
     {
-        HttpAnswer answer = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
-        Assert.Null(answer.Code);
-        return answer;
+        HttpReply response = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
+        Assert.Null(response.Code);
+        return response;
     }
 }

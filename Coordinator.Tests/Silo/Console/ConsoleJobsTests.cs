@@ -94,7 +94,8 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
             "bindings":[{"role":"viewer","identities":["vera","will"]},{"role":"worker","identities":["will"]}],"enabled":true}
             """);
         _instance = (await _group.ExecuteAsync(
-            new Command { CreateSession = new CreateSession { TtlUs = Hour }, Identity = new Identity { Name = "operator", Operator = true } }, default)).Result.SessionId;
+            new Command { CreateSession = new CreateSession { TtlUs = Hour }, Identity = new Identity { Name = "operator", Operator = true } }, default))
+                .Result.SessionId;
         Schedule(Billing, "@daily", TimeSpan.FromHours(5));
         Schedule("stock/count", "@daily", TimeSpan.FromHours(5));
         foreach ((string who, bool mayRun) in new[] { ("vera", false), ("will", true) })
@@ -146,10 +147,10 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
             _jobs.End(_instance, outcome, message: outcome is RunOutcome.Failed ? message : "", job: job, stamp: end).Result.Error);
     }
 
-    private async Task<HttpAnswer> SendAsOperatorAsync(string method, string path, string json)
+    private async Task<HttpReply> SendAsOperatorAsync(string method, string path, string json)
     {
-        HttpAnswer answer = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
-        Assert.Null(answer.Code);
-        return answer;
+        HttpReply response = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
+        Assert.Null(response.Code);
+        return response;
     }
 }

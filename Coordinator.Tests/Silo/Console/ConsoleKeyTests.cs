@@ -29,7 +29,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
         IPage page = await OpenAsync("app/size");
         await Button(page, "Edit").ClickAsync();
         await page.GetByLabel("Value").FillAsync("11");
-        await MakeAnewAsync("app/size", "20");
+        await RecreateAsync("app/size", "20");
         await Button(page, "Save over version 1").ClickAsync();
         await Expect(page.Locator(".conflict .removed")).ToContainTextAsync("20");
         await Expect(page.Locator("main")).ToContainTextAsync("Version 1 was saved while you were editing.");
@@ -37,7 +37,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
 
         await Expect(page.Locator("pre.value")).ToHaveTextAsync("20");
         await Button(page, "Delete…").ClickAsync();
-        await MakeAnewAsync("app/size", "30");
+        await RecreateAsync("app/size", "30");
         await Button(page, "Delete key").ClickAsync();
         await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("does not have the expected version or revision");
         Assert.Equal("30", await GetAsync("app/size"));
@@ -211,7 +211,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     private async Task<string> GetAsync(string key) => (await _silo.SendAsync("GET", $"/v1/config/{key}")).Text;
 
     /// <summary>Deletes and recreates a key, which resets it to version 1.</summary>
-    private async Task MakeAnewAsync(string key, string value)
+    private async Task RecreateAsync(string key, string value)
     {
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("DELETE", $"/v1/config/{key}")).Status);
         await PutAsync(key, value);
@@ -223,12 +223,12 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     /// <returns>The revision of the write.</returns>
     private async Task<long> PutAsync(string key, byte[] value, string query = "")
     {
-        HttpAnswer answer = await _silo.SendAsync("PUT", $"/v1/config/{key}{query}", change: request =>
+        HttpReply response = await _silo.SendAsync("PUT", $"/v1/config/{key}{query}", change: request =>
         {
             request.Content = new ByteArrayContent(value);
             request.Content.Headers.ContentType = new("text/plain");
         });
-        Assert.Null(answer.Code);
-        return answer.Json.GetProperty("revision").GetInt64();
+        Assert.Null(response.Code);
+        return response.Json.GetProperty("revision").GetInt64();
     }
 }

@@ -78,8 +78,8 @@ public sealed class ConsoleLiveTests(ChromiumFixture chromium) : IClassFixture<C
 
     private static async Task UntilAsync(Func<bool> condition)
     {
-        using var patience = new CancellationTokenSource(HttpTestSilo.Patience);
+        using var timeout = new CancellationTokenSource(HttpTestSilo.WaitTimeout);
         while (!condition())
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 }

@@ -19,7 +19,7 @@ public sealed partial class ConsolePageTests
     public async Task A_browser_gets_the_console_page_and_other_clients_get_the_API_response()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.RequireAuthentication = true);
-        HttpAnswer page = await silo.SendAsync("GET", "/", change: AsBrowser);
+        HttpReply page = await silo.SendAsync("GET", "/", change: AsBrowser);
         Assert.Equal((HttpStatusCode.OK, "text/html; charset=utf-8", "nosniff", "Accept"),
             (page.Status, page.Headers["Content-Type"], page.Headers["X-Content-Type-Options"], page.Headers["Vary"]));
         string policy = page.Headers["Content-Security-Policy"];
@@ -49,9 +49,9 @@ public sealed partial class ConsolePageTests
         Assert.True(files.Length > 20, page);
         foreach (string file in files)
         {
-            HttpAnswer answer = await silo.SendAsync("GET", $"/{file}");
-            Assert.Equal((HttpStatusCode.OK, "public, max-age=31536000, immutable"), (answer.Status, answer.Headers["Cache-Control"]));
-            Assert.NotEmpty(answer.Body);
+            HttpReply response = await silo.SendAsync("GET", $"/{file}");
+            Assert.Equal((HttpStatusCode.OK, "public, max-age=31536000, immutable"), (response.Status, response.Headers["Cache-Control"]));
+            Assert.NotEmpty(response.Body);
         }
         string other = $"/console/another-version/{string.Join('/', files[0].Split('/')[2..])}";
         Assert.Equal("no-cache", (await silo.SendAsync("GET", other)).Headers["Cache-Control"]);

@@ -21,7 +21,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests the certificates created by the <c>certificates</c> command and how clients validate them.</summary>
 public sealed class CertificateTests : IDisposable
 {
-    private const int CertificateRefused = 1013;
+    private const int CertificateRejected = 1013;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("certificates-").FullName;
 
@@ -42,9 +42,9 @@ public sealed class CertificateTests : IDisposable
 
         string first = await FingerprintAsync(server);
         await MakeAsync("silo-1.example");
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(30));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while (await FingerprintAsync(server) == first)
-            await Task.Delay(100, patience.Token);
+            await Task.Delay(100, timeout.Token);
         using HttpClient later = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
         Assert.Equal("{\"status\":\"live\"}\n", await later.GetStringAsync("/health/live"));
 
@@ -75,7 +75,7 @@ public sealed class CertificateTests : IDisposable
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", second.KeyPem));
         time.Pass(TimeSpan.FromSeconds(1));
         Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
-        Assert.False(events.ContainsKey(CertificateRefused));
+        Assert.False(events.ContainsKey(CertificateRejected));
 
         mounted.Renew(("tls.crt", "none"), ("tls.key", second.KeyPem));
         for (int look = 0; look < 3; look++)
@@ -83,7 +83,7 @@ public sealed class CertificateTests : IDisposable
             time.Pass(TimeSpan.FromSeconds(1));
             Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
         }
-        Assert.Equal(1, events[CertificateRefused]);
+        Assert.Equal(1, events[CertificateRejected]);
 
         // The same problem is logged again if it recurs after it was fixed.
         foreach (string shown in (string[])[second.Pem, "none"])
@@ -95,14 +95,14 @@ public sealed class CertificateTests : IDisposable
                 Assert.Equal(second.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
             }
         }
-        Assert.Equal(2, events[CertificateRefused]);
+        Assert.Equal(2, events[CertificateRejected]);
     }
 
     [Theory]
     [InlineData("1.3.6.1.5.5.7.3.1", false)]
     [InlineData("2.5.29.37.0", false)]
     [InlineData("1.3.6.1.5.5.7.3.2", true)]
-    public void A_certificate_without_server_authentication_usage_is_reported_at_startup(string purpose, bool isTold)
+    public void A_certificate_without_server_authentication_usage_is_reported_at_startup(string purpose, bool isReported)
     {
         using SignedCertificate authority = SignedCertificate.Root();
         using SignedCertificate own = authority.Silo(purpose: purpose);
@@ -112,16 +112,16 @@ public sealed class CertificateTests : IDisposable
 
         _ = new ServerCertificate(new CertificateOptions(Silo, null, null), log, TimeProvider.System);
 
-        Assert.Equal(isTold, events.ContainsKey(1019));
+        Assert.Equal(isReported, events.ContainsKey(1019));
     }
 
     [Fact]
     public async Task Missing_CA_certificates_are_not_downloaded()
     {
         // Simulate a network that drops outbound traffic.
-        using TcpListener silent = new(IPAddress.Loopback, 0);
-        silent.Start();
-        string issuers = $"http://{silent.LocalEndpoint}/ca.crt";
+        using TcpListener unresponsive = new(IPAddress.Loopback, 0);
+        unresponsive.Start();
+        string issuers = $"http://{unresponsive.LocalEndpoint}/ca.crt";
         using SignedCertificate root = SignedCertificate.Root(), between = root.Authority("Between", issuers: issuers);
         using SignedCertificate silo = between.Silo("127.0.0.1", issuers: issuers);
         File.WriteAllText(Silo, silo.Pem + silo.KeyPem);
@@ -137,9 +137,9 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync(live));
         // The WebSocket client also trusts the certificate. Its request fails only because the server does not serve
         // any Raft group yet.
-        SocketDialer sockets = new(options, new DialMemory(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+        SocketDialer sockets = new(options, new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Assert.Throws<WebSocketException>(() => sockets.Open(new UriBuilder(live) { Scheme = "wss" }.Uri, CancellationToken.None));
-        Assert.False(silent.Pending());
+        Assert.False(unresponsive.Pending());
     }
 
     [Fact]
@@ -155,9 +155,9 @@ public sealed class CertificateTests : IDisposable
 
         string first = await FingerprintAsync(server);
         await MakeAsync("silo-1.example");
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(30));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(30));
         while (await FingerprintAsync(server) == first)
-            await Task.Delay(100, patience.Token);
+            await Task.Delay(100, timeout.Token);
         await HealthCommand.RunAsync(check, TextWriter.Null, CancellationToken.None);
 
         using var stranger = X509Certificate2.CreateFromPem(File.ReadAllText(Authority));
@@ -173,9 +173,9 @@ public sealed class CertificateTests : IDisposable
         string other = Path.Combine(_folder, "other");
         await CertificatesCommand.RunAsync(other, [], TextWriter.Null);
 
-        await RefusedAsync(new CoordinatorClientOptions { CertificateAuthority = Path.Combine(other, CertificatesCommand.Authority) }, server);
-        await RefusedAsync(new CoordinatorClientOptions { CertificateFingerprint = new string('0', 64) }, server);
-        await RefusedAsync(new CoordinatorClientOptions(), server);
+        await RejectedAsync(new CoordinatorClientOptions { CertificateAuthority = Path.Combine(other, CertificatesCommand.Authority) }, server);
+        await RejectedAsync(new CoordinatorClientOptions { CertificateFingerprint = new string('0', 64) }, server);
+        await RejectedAsync(new CoordinatorClientOptions(), server);
         // The certificate is signed by the CA but was issued for a different name.
         UriBuilder byOtherName = new(server.Address) { Host = "127.0.0.2" };
         using HttpClient client = ClientOf(new CoordinatorClientOptions { CertificateAuthority = Authority }, server);
@@ -217,9 +217,9 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(expected, Read(both.Export(X509ContentType.Pkcs12, "secret"), password: "secret"));
         Assert.Equal(expected, Read(both.Export(X509ContentType.Pkcs12)));
 
-        Assert.Contains("no private key", Refusal(Encoding.UTF8.GetBytes(certificate)), StringComparison.Ordinal);
-        Assert.Contains("no certificate", Refusal(Encoding.UTF8.GetBytes(key)), StringComparison.Ordinal);
-        Assert.Contains("password", Refusal(both.Export(X509ContentType.Pkcs12, "secret"), "wrong"), StringComparison.Ordinal);
+        Assert.Contains("no private key", Rejection(Encoding.UTF8.GetBytes(certificate)), StringComparison.Ordinal);
+        Assert.Contains("no certificate", Rejection(Encoding.UTF8.GetBytes(key)), StringComparison.Ordinal);
+        Assert.Contains("password", Rejection(both.Export(X509ContentType.Pkcs12, "secret"), "wrong"), StringComparison.Ordinal);
         Assert.Contains("cannot be read", Assert.Throws<CertificateException>(
             () => CertificateFile.Read(new CertificateOptions(Path.Combine(_folder, "none"), null, null))).Message, StringComparison.Ordinal);
     }
@@ -274,12 +274,12 @@ public sealed class CertificateTests : IDisposable
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
-        SocketDialer dialer = new(new CoordinatorClientOptions(), new DialMemory(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
+        SocketDialer dialer = new(new CoordinatorClientOptions(), new ConnectionAttemptState(), TimeSpan.FromSeconds(30), stalled: () => { }, wake: () => { });
         Uri uri = new UriBuilder(server.Address) { Scheme = scheme }.Uri;
 
-        Exception refused = Assert.ThrowsAny<Exception>(() => dialer.Open(uri, CancellationToken.None));
+        Exception rejected = Assert.ThrowsAny<Exception>(() => dialer.Open(uri, CancellationToken.None));
 
-        Assert.Contains(expected, $"{refused.Message} {refused.InnerException?.Message}", StringComparison.Ordinal);
+        Assert.Contains(expected, $"{rejected.Message} {rejected.InnerException?.Message}", StringComparison.Ordinal);
     }
 
     [Fact]
@@ -299,10 +299,10 @@ public sealed class CertificateTests : IDisposable
     [Fact]
     public void An_HTTPS_listener_requires_a_certificate()
     {
-        StartupException refused = Assert.Throws<StartupException>(() => OptionsReader.Read(Configuration(("Listen", "https://127.0.0.1:7400"))));
-        Assert.Contains("--certificate", refused.Message, StringComparison.Ordinal);
-        refused = Assert.Throws<StartupException>(() => OptionsReader.Read(Configuration(("Certificate:Key", "key.pem"))));
-        Assert.Contains("Certificate:File", refused.Message, StringComparison.Ordinal);
+        StartupException rejected = Assert.Throws<StartupException>(() => OptionsReader.Read(Configuration(("Listen", "https://127.0.0.1:7400"))));
+        Assert.Contains("--certificate", rejected.Message, StringComparison.Ordinal);
+        rejected = Assert.Throws<StartupException>(() => OptionsReader.Read(Configuration(("Certificate:Key", "key.pem"))));
+        Assert.Contains("Certificate:File", rejected.Message, StringComparison.Ordinal);
         CoordinatorOptions options = OptionsReader.Read(Configuration(("Certificate:File", "silo.pem"), ("Certificate:Password", "secret")));
         Assert.Equal("secret", options.Certificate?.Password);
         Assert.DoesNotContain("secret", options.ToString(), StringComparison.Ordinal);
@@ -331,7 +331,7 @@ public sealed class CertificateTests : IDisposable
         BaseAddress = server.Address,
     };
 
-    private static async Task RefusedAsync(CoordinatorClientOptions options, WebServer server)
+    private static async Task RejectedAsync(CoordinatorClientOptions options, WebServer server)
     {
         using HttpClient client = ClientOf(options, server);
         await Assert.ThrowsAsync<HttpRequestException>(() => client.GetStringAsync("/health/live"));
@@ -365,6 +365,6 @@ public sealed class CertificateTests : IDisposable
         return CertificateFile.Read(new CertificateOptions(file, key is null ? null : keyFile, password)).TargetCertificate.Thumbprint;
     }
 
-    private string Refusal(byte[] certificate, string? password = null) =>
+    private string Rejection(byte[] certificate, string? password = null) =>
         Assert.Throws<CertificateException>(() => Read(certificate, password: password)).Message;
 }

@@ -65,7 +65,8 @@ public sealed partial class ChartTests
         string silos = Find(await RenderAsync(Operated), "StatefulSet", "coordinator");
         Assert.All((string[])["silos", "peer1", "peer2", "peer3"], name =>
         {
-            Assert.Contains($"value: Host=coordinator-{name}-rw;Database=coordinator;Username=coordinator;Passfile=/databases/{name}\n", silos, StringComparison.Ordinal);
+            Assert.Contains($"value: Host=coordinator-{name}-rw;Database=coordinator;Username=coordinator;Passfile=/databases/{name}\n",
+                silos, StringComparison.Ordinal);
             Assert.Contains($"secret: {{name: coordinator-{name}-app, items: [{{key: pgpass, path: {name}}}]}}", silos, StringComparison.Ordinal);
         });
         Assert.Contains("{name: databases, mountPath: /databases, readOnly: true}", silos, StringComparison.Ordinal);
@@ -86,7 +87,8 @@ public sealed partial class ChartTests
     private static string PathOf(string file) => Path.Combine(RepositoryRoot.Path, Chart, file);
 
     private static string Find(string[] objects, string kind, string name) =>
-        Assert.Single(objects, one => one.Contains($"\nkind: {kind}\n", StringComparison.Ordinal) && one.Contains($"\n  name: {name}\n", StringComparison.Ordinal));
+        Assert.Single(objects, one => one.Contains($"\nkind: {kind}\n", StringComparison.Ordinal)
+            && one.Contains($"\n  name: {name}\n", StringComparison.Ordinal));
 
     private static async Task<string[]> RenderAsync(string[] values, params string[] options)
     {

@@ -14,7 +14,7 @@ public sealed class ConsoleFormatTests
     {
         IConfiguration configuration = With(formatter);
         await using WebServer web = new(configuration, OptionsReader.Read(configuration));
-        Assert.Equal(isForPeople, web.IsLogForPeople);
+        Assert.Equal(isForPeople, web.IsLogHumanReadable);
     }
 
     [Fact]

@@ -33,7 +33,8 @@ public sealed class ContainerTests : IDisposable
     {
         CoordinatorOptions options = Start();
 
-        Assert.Equal((new IPEndPoint(IPAddress.IPv6Any, 8080), true, false, Volume), (options.Listen, options.RequireAuthentication, options.AllowInsecure, options.DataFolder));
+        Assert.Equal((new IPEndPoint(IPAddress.IPv6Any, 8080), true, false, Volume),
+            (options.Listen, options.RequireAuthentication, options.AllowInsecure, options.DataFolder));
         Assert.True(options.Certificate!.IsCreated);
         Assert.Equal(OrleansTlsMode.Require, options.Orleans!.Tls);
         Assert.Contains("VOLUME /data", Image);
@@ -110,7 +111,8 @@ public sealed class ContainerTests : IDisposable
         Assert.NotEqual(first, second);
         Assert.Equal(authority, File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
         using var certificate = X509Certificate2.CreateFromPem(second);
-        Assert.All((string[])["localhost", "127.0.0.1", "::1", "coordinator", "silo1.example.com"], name => Assert.True(certificate.MatchesHostname(name), name));
+        Assert.All((string[])["localhost", "127.0.0.1", "::1", "coordinator", "silo1.example.com"],
+            name => Assert.True(certificate.MatchesHostname(name), name));
         Assert.False(certificate.MatchesHostname("example.org"));
     }
 
@@ -146,8 +148,8 @@ public sealed class ContainerTests : IDisposable
         wrong.Pass(new DateTimeOffset(2000, 1, 1, 0, 0, 0, TimeSpan.Zero) - wrong.GetUtcNow());
         OwnCertificate.EnsureFor(options, wrong);
 
-        StartupException refusal = Assert.Throws<StartupException>(() => Made(options));
-        Assert.All((string[])["2009-12-29", "clock", "ca.pem", "ca-key.pem"], part => Assert.Contains(part, refusal.Message, StringComparison.Ordinal));
+        StartupException rejection = Assert.Throws<StartupException>(() => Made(options));
+        Assert.All((string[])["2009-12-29", "clock", "ca.pem", "ca-key.pem"], part => Assert.Contains(part, rejection.Message, StringComparison.Ordinal));
 
         string folder = Path.GetDirectoryName(options.Certificate!.File)!;
         File.Delete(Path.Combine(folder, CertificatesCommand.Authority));
@@ -179,10 +181,10 @@ public sealed class ContainerTests : IDisposable
         SiloAddressFile.Write(_program, silo.Address, null);
         await HealthCommand.RunAsync(
             ["live", "--data", _program, "--listen", "https://*:8080", "--Coordinator:Certificate:Create", "true"], output, CancellationToken.None);
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(
             () => HealthCommand.RunAsync(["live", "--data", Volume], output, CancellationToken.None));
-        Assert.Equal(ExitCode.Failed, refusal.ExitCode);
-        Assert.Contains(Volume, refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(ExitCode.Failed, rejection.ExitCode);
+        Assert.Contains(Volume, rejection.Message, StringComparison.Ordinal);
     }
 
     private static string Made(CoordinatorOptions options)

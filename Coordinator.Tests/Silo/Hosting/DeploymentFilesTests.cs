@@ -21,7 +21,7 @@ public sealed partial class DeploymentFilesTests
 
     [Theory]
     [MemberData(nameof(Files))]
-    public void Deployment_files_set_only_known_options(string file, int countMin)
+    public void Deployment_files_set_only_known_options(string file, int minCount)
     {
         string[] names = [.. Option().Matches(File.ReadAllText(Path.Combine(RepositoryRoot.Path, file)))
             .Select(match => match.Groups[1].Value).Where(name => name.Length > 0)
@@ -29,9 +29,10 @@ public sealed partial class DeploymentFilesTests
             // it. Append a placeholder instead.
             .Select(name => name.EndsWith("__", StringComparison.Ordinal) ? name + "x" : name).Distinct()];
 
-        Assert.InRange(names.Length, countMin, 100);
+        Assert.InRange(names.Length, minCount, 100);
         Assert.DoesNotContain(Unknown, Problems(names), StringComparison.Ordinal);
-        Assert.Contains($"Coordinator:{names[0].Replace("__", ":", StringComparison.Ordinal)}x {Unknown}", Problems([names[0] + "x"]), StringComparison.Ordinal);
+        Assert.Contains($"Coordinator:{names[0].Replace("__", ":", StringComparison.Ordinal)}x {Unknown}",
+            Problems([names[0] + "x"]), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -47,7 +48,8 @@ public sealed partial class DeploymentFilesTests
         string[] image = File.ReadAllLines(Path.Combine(RepositoryRoot.Path, "Dockerfile"));
         Assert.DoesNotContain(image, line => SpecialMode().IsMatch(line));
         Assert.Contains("USER 1654:0", image);
-        Assert.Contains(image, line => line.StartsWith("HEALTHCHECK", StringComparison.Ordinal) && line.EndsWith("\"health\", \"started\"]", StringComparison.Ordinal));
+        Assert.Contains(image, line => line.StartsWith("HEALTHCHECK", StringComparison.Ordinal)
+            && line.EndsWith("\"health\", \"started\"]", StringComparison.Ordinal));
     }
 
     [Fact]

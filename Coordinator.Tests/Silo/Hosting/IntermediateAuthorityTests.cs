@@ -72,7 +72,8 @@ public sealed class IntermediateAuthorityTests : IDisposable
         string certificate = Write("silo.pem", silo.Pem + _between.Pem + silo.KeyPem);
         SiloConnectionOptions connections = new();
         OrleansTls.Use(
-            connections, OrleansTlsMode.Require, new ServerCertificate(new CertificateOptions(certificate, null, null), NullLogger.Instance, TimeProvider.System),
+            connections, OrleansTlsMode.Require,
+            new ServerCertificate(new CertificateOptions(certificate, null, null), NullLogger.Instance, TimeProvider.System),
             Write("ca.pem", _root.Pem), name is null ? [] : ["another.example", name]);
         var built = (SiloConnectionOptions.ISiloConnectionBuilderOptions)connections;
         Pipe there = new(), back = new();

@@ -36,7 +36,8 @@ public sealed class ReadyMessageTests
 
         string curl = "curl.exe -s -H \"Authorization: Bearer $env:COORDINATOR_TOKEN\" http://127.0.0.1:7400";
         Assert.Contains(
-            $"$id = (@{{ ttlSeconds = 60; namespace = 'orders' }} | ConvertTo-Json | {curl}/v1/sessions -H 'Content-Type: application/json' -d '@-' | ConvertFrom-Json).sessionId; ",
+            $"$id = (@{{ ttlSeconds = 60; namespace = 'orders' }} | ConvertTo-Json | {curl}/v1/sessions -H 'Content-Type: "
+            + $"application/json' -d '@-' | ConvertFrom-Json).sessionId; ",
             message, StringComparison.Ordinal);
     }
 

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests secrets in Kubernetes-mounted files that are rotated while a silo runs.</summary>
 public sealed class RenewedSecretsTests : IDisposable
 {
-    private const int Taken = 1060, Refused = 1061;
+    private const int Taken = 1060, Rejected = 1061;
     private static readonly string FirstKey = Convert.ToBase64String(new byte[32]), NextKey = Convert.ToBase64String([.. Enumerable.Repeat((byte)7, 32)]);
 
     private readonly string _folder = Directory.CreateTempSubdirectory("secrets-").FullName;
@@ -25,7 +25,7 @@ public sealed class RenewedSecretsTests : IDisposable
     {
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
-        RenewedSecrets secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
+        SecretFileReloader secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
         secrets.Look();
         Assert.Same(options, now);
 
@@ -47,7 +47,7 @@ public sealed class RenewedSecretsTests : IDisposable
     {
         Mount("the-operator-of-before", FirstKey, "the secret of before", "the secret of before");
         CoordinatorOptions options = Read(), now = options;
-        RenewedSecrets secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
+        SecretFileReloader secrets = new(options, renewed => now = renewed, _log, TimeProvider.System);
 
         Mount("short", "no key", "short", "the secret of before");
         // Nothing is logged on the first check, because the file may be partially written.
@@ -55,7 +55,7 @@ public sealed class RenewedSecretsTests : IDisposable
         Assert.Empty(Events);
         secrets.Look();
         secrets.Look();
-        Assert.Equal([Refused, Refused, Refused], Events);
+        Assert.Equal([Rejected, Rejected, Rejected], Events);
         Assert.Same(options, now);
         Assert.DoesNotContain(_log.Lines, line => line.Text.Contains("no key", StringComparison.Ordinal));
 
@@ -67,7 +67,8 @@ public sealed class RenewedSecretsTests : IDisposable
     private void Mount(string operatorToken, string keys, string secret, string accepted) =>
         _mounted.Renew(("operator", operatorToken + "\n"), ("keys", keys + "\n"), ("secret", secret + "\n"), ("accepted", accepted + "\n"));
 
-    private CoordinatorOptions Read() => OperatorTokenFile.ReadOrMake(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
+    private CoordinatorOptions Read() =>
+        OperatorTokenFile.ReadOrMake(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
     {
         ["Coordinator:Host"] = "Cluster",
         ["Coordinator:DataFolder"] = _folder,

@@ -33,9 +33,9 @@ public sealed class ServiceManagerTests
     public async Task Readiness_is_reported_when_the_silo_serves_and_not_when_startup_fails()
     {
         Manager systemd = new();
-        ServiceManager told = new(systemd, NullLogger.Instance, TimeProvider.System);
-        await Assert.ThrowsAsync<TimeoutException>(() => told.FollowAsync(Task.FromException(new TimeoutException())));
-        Task following = told.FollowAsync(_starting.Task);
+        ServiceManager reported = new(systemd, NullLogger.Instance, TimeProvider.System);
+        await Assert.ThrowsAsync<TimeoutException>(() => reported.FollowAsync(Task.FromException(new TimeoutException())));
+        Task following = reported.FollowAsync(_starting.Task);
         Assert.Empty(systemd.Heard);
 
         _starting.SetResult();

@@ -17,11 +17,11 @@ public sealed class WebServerTests
 
         Assert.Equal("{\"status\":\"live\"}\n", await client.GetStringAsync("/health/live"));
         client.DefaultRequestHeaders.Add("Origin", "https://console.example");
-        using HttpResponseMessage refusal = await client.GetAsync("/v1/status");
-        Assert.Equal(HttpStatusCode.ServiceUnavailable, refusal.StatusCode);
-        Assert.Equal(TimeSpan.FromSeconds(1), refusal.Headers.RetryAfter?.Delta);
-        Assert.Equal("https://console.example", refusal.Headers.GetValues("Access-Control-Allow-Origin").Single());
-        Assert.Contains("\"code\":\"Starting\"", await refusal.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        using HttpResponseMessage rejection = await client.GetAsync("/v1/status");
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, rejection.StatusCode);
+        Assert.Equal(TimeSpan.FromSeconds(1), rejection.Headers.RetryAfter?.Delta);
+        Assert.Equal("https://console.example", rejection.Headers.GetValues("Access-Control-Allow-Origin").Single());
+        Assert.Contains("\"code\":\"Starting\"", await rejection.Content.ReadAsStringAsync(), StringComparison.Ordinal);
 
         // A browser's EventSource does not reconnect after an error status, so the error is sent as an event.
         using EventReader watch = await EventReader.OpenAsync(client, "/v1/config?watch=true");
@@ -44,8 +44,8 @@ public sealed class WebServerTests
     [InlineData("10.0.0.1", true, "fe80::1", "fd00::1", "127.0.0.1", "10.0.0.1")]
     [InlineData("fd00::1", true, "::1", "fe80::1", "fd00::1")]
     [InlineData(null, false, "fe80::1", "fd00::1")]
-    public void Advertised_address_uses_an_available_address_family(string? told, bool hasV6, params string[] own) =>
-        Assert.Equal(told, AdvertisedAddress.Choose(own.Select(IPAddress.Parse), hasV6)?.ToString());
+    public void Advertised_address_uses_an_available_address_family(string? reported, bool hasV6, params string[] own) =>
+        Assert.Equal(reported, AdvertisedAddress.Choose(own.Select(IPAddress.Parse), hasV6)?.ToString());
 
     [Fact]
     public async Task Dead_client_connection_is_detected_within_30_seconds()
@@ -56,7 +56,8 @@ public sealed class WebServerTests
         {
             Socket socket = context.Features.Get<IConnectionSocketFeature>()!.Socket;
             if ((int)socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive)! != 0)
-                idleSeconds = Read(SocketOptionName.TcpKeepAliveTime) + Read(SocketOptionName.TcpKeepAliveInterval) * Read(SocketOptionName.TcpKeepAliveRetryCount);
+                idleSeconds = Read(SocketOptionName.TcpKeepAliveTime)
+                    + Read(SocketOptionName.TcpKeepAliveInterval) * Read(SocketOptionName.TcpKeepAliveRetryCount);
             // Option 18 is TCP_USER_TIMEOUT. TCP sends no keep-alive probes while data is unacknowledged, as it can be
             // on an event stream.
             byte[] milliseconds = new byte[sizeof(int)];
@@ -68,7 +69,7 @@ public sealed class WebServerTests
             int Read(SocketOptionName option) => (int)socket.GetSocketOption(SocketOptionLevel.Tcp, option)!;
         }));
         using HttpClient client = new() { BaseAddress = server.Address };
-        using HttpResponseMessage answer = await client.GetAsync("/");
+        using HttpResponseMessage response = await client.GetAsync("/");
 
         Assert.InRange(idleSeconds, 1, 30);
         if (OperatingSystem.IsLinux())

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.Silo;
 
 public sealed class ConfigEventFormatterTests
 {
-    private const int PieceMax = 100 * 1024;
+    private const int MaxPiece = 100 * 1024;
 
     /// <summary>
     /// Large values must be formatted in small chunks. Otherwise, thousands of clients that stop reading would keep
@@ -27,15 +27,15 @@ public sealed class ConfigEventFormatterTests
         List<byte> all = [];
         foreach (ReadOnlyMemory<byte> piece in new ConfigEventFormatter(withPrevious: true, groups: 1).Format(ScriptedWatches.Page(8, change)))
         {
-            Assert.InRange(piece.Length, 0, PieceMax);
+            Assert.InRange(piece.Length, 0, MaxPiece);
             all.AddRange(piece.Span);
         }
 
         string text = Encoding.UTF8.GetString([.. all]);
         string data = text[(text.IndexOf("{\"revision\":7", StringComparison.Ordinal))..];
         using JsonDocument json = JsonDocument.Parse(data.Trim());
-        JsonElement told = json.RootElement.GetProperty("events")[0];
-        foreach (JsonElement state in new[] { told, told.GetProperty("previous") })
+        JsonElement reported = json.RootElement.GetProperty("events")[0];
+        foreach (JsonElement state in new[] { reported, reported.GetProperty("previous") })
         {
             byte[] read = isText
                 ? Encoding.UTF8.GetBytes(state.GetProperty("value").GetString()!)
@@ -53,7 +53,7 @@ public sealed class ConfigEventFormatterTests
         ReadOnlyMemory<byte>[] pieces =
             [.. new ConfigEventFormatter(withPrevious: false, groups: 1).Format(ScriptedWatches.Page(8, changes)).Select(piece => piece.ToArray())];
 
-        Assert.All(pieces, piece => Assert.InRange(piece.Length, 0, PieceMax));
+        Assert.All(pieces, piece => Assert.InRange(piece.Length, 0, MaxPiece));
         string text = string.Concat(pieces.Select(piece => Encoding.UTF8.GetString(piece.Span)));
         Assert.All(changes, change => Assert.Contains($"\"{change.Entry.Key}\"", text, StringComparison.Ordinal));
         using JsonDocument json = JsonDocument.Parse(text[text.IndexOf("{\"revision\":7", StringComparison.Ordinal)..].Trim());

@@ -47,11 +47,11 @@ internal sealed class EventReader : IDisposable
     /// <returns>The event, or null if the stream has ended. An incomplete event is discarded.</returns>
     public async Task<StreamEvent?> NextAsync()
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         string name = "message";
         string? id = null;
         List<string> data = [];
-        while (await _lines.ReadLineAsync(patience.Token) is { } line)
+        while (await _lines.ReadLineAsync(timeout.Token) is { } line)
         {
             if (line.Length == 0 && data.Count > 0)
                 return new StreamEvent(name, id, string.Join('\n', data));

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Silo;
 /// </summary>
 public sealed class HttpBadInputTableTests : IAsyncLifetime
 {
-    private static readonly int JsonBytesMax = new HttpInterfaceOptions().JsonBytesMax;
+    private static readonly int MaxJsonBytes = new HttpInterfaceOptions().JsonBytesMax;
 
     private HttpTestSilo _silo = null!;
 
@@ -68,17 +68,17 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         foreach (BadField field in input.Fields)
         {
             foreach (string value in field.Values.Where(value => HasBody(route) ? value != "null" : !IsFineInAQuery(value)))
-                await AssertRefusedAsync(route, With(input.Valid, field.Name, value), field.Code);
+                await AssertRejectedAsync(route, With(input.Valid, field.Name, value), field.Code);
             if (field.Missing is { } missing)
             {
-                await AssertRefusedAsync(route, With(input.Valid, field.Name, null), missing);
-                await AssertRefusedAsync(route, With(input.Valid, field.Name, "null"), missing);
+                await AssertRejectedAsync(route, With(input.Valid, field.Name, null), missing);
+                await AssertRejectedAsync(route, With(input.Valid, field.Name, "null"), missing);
             }
         }
         foreach ((string json, ErrorCode code) in input.Others)
-            await AssertRefusedAsync(route, json, code);
-        await AssertRefusedAsync(route, With(input.Valid, "colour", "\"red\""), ErrorCode.InvalidRequest);
-        await AssertRefusedAsync(route, With(input.Valid, input.Fields is [var first, ..] ? first.Name.ToUpperInvariant() : "A", "1"), null);
+            await AssertRejectedAsync(route, json, code);
+        await AssertRejectedAsync(route, With(input.Valid, "colour", "\"red\""), ErrorCode.InvalidRequest);
+        await AssertRejectedAsync(route, With(input.Valid, input.Fields is [var first, ..] ? first.Name.ToUpperInvariant() : "A", "1"), null);
     }
 
     [Theory]
@@ -90,8 +90,8 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         string valid = HttpBadInputTable.Routes[route].Valid;
         string repeated = valid == "{}" ? """{"a":1,"a":1}""" : $"{valid[..^1]},{valid[1..]}";
         foreach (string body in new[] { "[]", "null", "7", "{", $"{valid}x", $"{valid}{valid}", $"{valid[..^1]},}}", repeated, "\0", new string('[', 100) })
-            await AssertRefusedAsync(route, body, ErrorCode.InvalidRequest);
-        int most = route is "POST /v1/txn" or "POST /v1/releases" or "PUT /v1/access" ? Limits.RequestBytesMax : JsonBytesMax;
+            await AssertRejectedAsync(route, body, ErrorCode.InvalidRequest);
+        int most = route is "POST /v1/txn" or "POST /v1/releases" or "PUT /v1/access" ? Limits.RequestBytesMax : MaxJsonBytes;
         // The request is rejected based on its Content-Length, so the body does not have to be sent.
         (await SendAsync(route, valid + new string(' ', most + 1 - valid.Length), request => request.Headers.ExpectContinue = true))
             .AssertProblem(ErrorCode.RequestTooLarge);
@@ -126,16 +126,16 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
         Assert.Equal(0, _silo.Group.Reached);
     }
 
-    private async Task AssertRefusedAsync(string route, string json, ErrorCode? code)
+    private async Task AssertRejectedAsync(string route, string json, ErrorCode? code)
     {
-        HttpAnswer answer = await SendAsync(route, json);
-        Assert.True(answer.Code is not null && (code is null || answer.Code == code.ToString()),
-            $"{route} {(json.Length > 200 ? $"{json[..200]}…" : json)} returned {(int)answer.Status} {answer.Text}; expected {code}");
-        HttpAnswer.AssertOwnNames(answer);
+        HttpReply response = await SendAsync(route, json);
+        Assert.True(response.Code is not null && (code is null || response.Code == code.ToString()),
+            $"{route} {(json.Length > 200 ? $"{json[..200]}…" : json)} returned {(int)response.Status} {response.Text}; expected {code}");
+        HttpReply.AssertOwnNames(response);
         Assert.True(_silo.Group.Reached == 0, $"{route} {json} reached the group.");
     }
 
-    private Task<HttpAnswer> SendAsync(
+    private Task<HttpReply> SendAsync(
         string route, string json, Action<HttpRequestMessage>? change = null, string query = "")
     {
         (string method, string template) = Parts(route);

@@ -47,7 +47,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("null", ErrorCode.InvalidRequest)]
     [InlineData("\0", ErrorCode.InvalidRequest)]
     public Task Invalid_session_request_is_rejected_with_an_error_code(string json, ErrorCode code) =>
-        AssertRefusedAsync("POST", "/v1/sessions", json, code);
+        AssertRejectedAsync("POST", "/v1/sessions", json, code);
 
     [Theory]
     [InlineData("{}", ErrorCode.InvalidRequest)]
@@ -73,7 +73,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("""{"sessionId":"7","requestId":1.5}""", ErrorCode.InvalidRequest)]
     [InlineData("""{"sessionId":"7","token":42}""", ErrorCode.InvalidRequest)]
     public Task Invalid_acquire_request_is_rejected_with_an_error_code(string json, ErrorCode code) =>
-        AssertRefusedAsync("POST", "/v1/locks/a/acquire", json, code);
+        AssertRejectedAsync("POST", "/v1/locks/a/acquire", json, code);
 
     [Theory]
     [InlineData("""{"token":1}""")]
@@ -83,7 +83,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("""{"sessionId":"7","token":1.5}""")]
     [InlineData("""{"sessionId":"7","waitSeconds":1}""")]
     public Task Invalid_release_request_is_rejected_with_an_error_code(string json) =>
-        AssertRefusedAsync("POST", "/v1/locks/a/release", json, ErrorCode.InvalidRequest);
+        AssertRejectedAsync("POST", "/v1/locks/a/release", json, ErrorCode.InvalidRequest);
 
     [Theory]
     [InlineData("GET", "/v1/config?limit=0")]
@@ -112,7 +112,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("POST", "/v1/sessions/7/keepalive", """{"ttlSeconds":10}""")]
     [InlineData("POST", "/v1/locks/a/acquire?sessionId=7", """{"sessionId":7}""")]
     public Task Invalid_query_or_id_is_rejected_with_an_error_code(string method, string path, string? json = null) =>
-        AssertRefusedAsync(method, path, json, ErrorCode.InvalidRequest);
+        AssertRejectedAsync(method, path, json, ErrorCode.InvalidRequest);
 
     [Theory]
     [InlineData("GET", "/")]
@@ -127,7 +127,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("GET", "/health")]
     [InlineData("POST", "/health/x")]
     public Task Unknown_path_is_rejected_with_UnknownPath(string method, string path) =>
-        AssertRefusedAsync(method, path, null, ErrorCode.UnknownPath);
+        AssertRejectedAsync(method, path, null, ErrorCode.UnknownPath);
 
     [Theory]
     [InlineData("PUT", "/v1/sessions", "GET, HEAD, POST")]
@@ -143,9 +143,9 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("POST", "/health/ready", "GET, HEAD")]
     public async Task Wrong_method_is_rejected_with_the_allowed_methods(string method, string path, string allowed)
     {
-        HttpAnswer answer = await _silo.SendAsync(method, path);
-        answer.AssertProblem(ErrorCode.MethodNotAllowed);
-        Assert.Equal(allowed, answer.Headers["Allow"]);
+        HttpReply response = await _silo.SendAsync(method, path);
+        response.AssertProblem(ErrorCode.MethodNotAllowed);
+        Assert.Equal(allowed, response.Headers["Allow"]);
     }
 
     [Theory]
@@ -156,13 +156,13 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("nonsense")]
     public async Task Wrong_content_type_is_rejected_with_a_message_that_shows_the_correct_header(string contentType)
     {
-        HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
+        HttpReply response = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
         {
             request.Content!.Headers.Remove("Content-Type");
             request.Content.Headers.TryAddWithoutValidation("Content-Type", contentType);
         });
-        answer.AssertProblem(ErrorCode.UnsupportedContentType);
-        Assert.Contains("-H 'Content-Type: application/json'", answer.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        response.AssertProblem(ErrorCode.UnsupportedContentType);
+        Assert.Contains("-H 'Content-Type: application/json'", response.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -174,9 +174,9 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData(null)]
     public async Task JSON_is_accepted_with_a_JSON_content_type_or_none(string? contentType)
     {
-        HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
+        HttpReply response = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""", request =>
             request.Content!.Headers.ContentType = contentType is null ? null : MediaTypeHeaderValue.Parse(contentType));
-        Assert.Equal(HttpStatusCode.OK, answer.Status);
+        Assert.Equal(HttpStatusCode.OK, response.Status);
     }
 
     [Theory]
@@ -189,12 +189,12 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     {
         Encoding encoding = Encoding.GetEncoding(charset);
         byte[] text = encoding.GetBytes("""{"ttlSeconds":10,"metadata":"Zürich 🚲"}""");
-        HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", "", request =>
+        HttpReply response = await _silo.SendAsync("POST", "/v1/sessions", "", request =>
             request.Content = new ByteArrayContent(withMark ? [.. encoding.GetPreamble(), .. text] : text)
             {
                 Headers = { ContentType = new("application/json", charset) },
             });
-        Assert.Equal(HttpStatusCode.OK, answer.Status);
+        Assert.Equal(HttpStatusCode.OK, response.Status);
         Assert.Equal("Zürich 🚲", Assert.Single(_silo.Group.Proposed).CreateSession.Metadata);
     }
 
@@ -204,10 +204,10 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData(new byte[] { 0x7B, 0x22, 0xFC, 0x22 }, "UTF-8")]
     public async Task Unsupported_or_invalid_encoding_is_rejected_with_the_cause(byte[] body, string cause)
     {
-        HttpAnswer answer = await _silo.SendAsync(
+        HttpReply response = await _silo.SendAsync(
             "POST", "/v1/sessions", "", request => request.Content = new ByteArrayContent(body));
-        answer.AssertProblem(ErrorCode.InvalidRequest);
-        Assert.Contains(cause, answer.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        response.AssertProblem(ErrorCode.InvalidRequest);
+        Assert.Contains(cause, response.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -215,12 +215,12 @@ public sealed class HttpBadInputTests : IAsyncLifetime
     [InlineData("text/plain, text/html")]
     public async Task Value_with_a_malformed_content_type_is_rejected(string contentType)
     {
-        HttpAnswer answer = await _silo.SendAsync("PUT", "/v1/config/k", "1", request =>
+        HttpReply response = await _silo.SendAsync("PUT", "/v1/config/k", "1", request =>
         {
             request.Content!.Headers.Remove("Content-Type");
             request.Content.Headers.TryAddWithoutValidation("Content-Type", contentType);
         });
-        answer.AssertProblem(ErrorCode.UnsupportedContentType);
+        response.AssertProblem(ErrorCode.UnsupportedContentType);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -243,9 +243,9 @@ public sealed class HttpBadInputTests : IAsyncLifetime
         foreach ((byte[] body, ErrorCode code) in new[]
             { (invalid, ErrorCode.InvalidRequest), (Encoding.ASCII.GetBytes(new string(' ', 70_000)), ErrorCode.RequestTooLarge) })
         {
-            HttpAnswer answer = await _silo.SendAsync("POST", "/v1/sessions", "", request =>
+            HttpReply response = await _silo.SendAsync("POST", "/v1/sessions", "", request =>
                 request.Content = new ByteArrayContent(body));
-            answer.AssertProblem(code);
+            response.AssertProblem(code);
         }
         Assert.Empty(_silo.Group.Proposed);
     }
@@ -270,11 +270,11 @@ public sealed class HttpBadInputTests : IAsyncLifetime
                 Result = new CommandResult { Error = code },
                 LeaderHint = "http://there",
             });
-            HttpAnswer answer = await _silo.SendAsync("DELETE", "/v1/config/k");
-            answer.AssertProblem(code);
-            Assert.Equal("http://there", answer.Json.GetProperty("leader").GetString());
-            Assert.Equal(code is ErrorCode.Internal or ErrorCode.RolledBack, (int)answer.Status == 500);
-            Assert.Equal((int)answer.Status == 503, answer.Headers.ContainsKey("Retry-After"));
+            HttpReply response = await _silo.SendAsync("DELETE", "/v1/config/k");
+            response.AssertProblem(code);
+            Assert.Equal("http://there", response.Json.GetProperty("leader").GetString());
+            Assert.Equal(code is ErrorCode.Internal or ErrorCode.RolledBack, (int)response.Status == 500);
+            Assert.Equal((int)response.Status == 503, response.Headers.ContainsKey("Retry-After"));
         }
     }
 
@@ -284,7 +284,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
         _silo.Group.Executing = (_, _) => throw new InvalidOperationException("broken");
         _silo.Group.Querying = _ => throw new InvalidOperationException("broken");
         (await _silo.SendAsync("PUT", "/v1/config/k", "1")).AssertProblem(ErrorCode.OutcomeUnknown);
-        HttpAnswer query = await _silo.SendAsync("GET", "/v1/config/k");
+        HttpReply query = await _silo.SendAsync("GET", "/v1/config/k");
         query.AssertProblem(ErrorCode.Internal);
         Assert.DoesNotContain("broken", query.Text, StringComparison.Ordinal);
     }
@@ -296,7 +296,7 @@ public sealed class HttpBadInputTests : IAsyncLifetime
         (await _silo.SendAsync("GET", "/v1/config/k")).AssertProblem(ErrorCode.Internal);
     }
 
-    private async Task AssertRefusedAsync(string method, string path, string? json, ErrorCode code)
+    private async Task AssertRejectedAsync(string method, string path, string? json, ErrorCode code)
     {
         (await _silo.SendAsync(method, path, json)).AssertProblem(code);
         Assert.Empty(_silo.Group.Proposed);

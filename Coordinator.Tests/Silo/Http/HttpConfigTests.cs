@@ -32,12 +32,12 @@ public sealed class HttpConfigTests : IAsyncLifetime
         await PutAsync("app/x", "two");
         await _silo.SendAsync("DELETE", "/v1/config/app/x");
 
-        HttpAnswer then = await _silo.SendAsync("GET", "/v1/config/app/x?revision=1&consistency=serializable");
+        HttpReply then = await _silo.SendAsync("GET", "/v1/config/app/x?revision=1&consistency=serializable");
         Assert.Equal("one", Encoding.UTF8.GetString(then.Body));
         Assert.Equal(("\"1\"", "text/plain"), (then.Headers["ETag"], then.Headers["Content-Type"]));
-        HttpAnswer listed = await _silo.SendAsync("GET", "/v1/config?prefix=app/&revision=2");
+        HttpReply listed = await _silo.SendAsync("GET", "/v1/config?prefix=app/&revision=2");
         Assert.Equal("two", Assert.Single(listed.Json.GetProperty("entries").EnumerateArray()).GetProperty("value").GetString());
-        HttpAnswer count = await _silo.SendAsync("GET", "/v1/config?prefix=app/&revision=2&count=true");
+        HttpReply count = await _silo.SendAsync("GET", "/v1/config?prefix=app/&revision=2&count=true");
         Assert.Equal("""{"count":1}""", Compact(count.Json));
 
         (await _silo.SendAsync("GET", "/v1/config/app/x?revision=4")).AssertProblem(ErrorCode.RevisionInFuture);
@@ -56,7 +56,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
         (await _silo.SendAsync("GET", "/v1/config/app/y")).AssertProblem(ErrorCode.KeyNotFound);
 
         Assert.Equal(4, (await PostAsync("/v1/config/compact", """{"revision":3}""")).Json.GetProperty("revision").GetInt64());
-        HttpAnswer gone = await _silo.SendAsync("GET", "/v1/config/app/x?revision=2");
+        HttpReply gone = await _silo.SendAsync("GET", "/v1/config/app/x?revision=2");
         gone.AssertProblem(ErrorCode.Compacted);
         Assert.Equal(HttpStatusCode.Gone, gone.Status);
         (await PostAsync("/v1/config/rollback", """{"revision":3}""")).AssertProblem(ErrorCode.InvalidRequest);
@@ -68,9 +68,9 @@ public sealed class HttpConfigTests : IAsyncLifetime
     [Fact]
     public async Task Put_and_delete_support_preconditions()
     {
-        HttpAnswer created = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation("If-None-Match", "*"));
+        HttpReply created = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation("If-None-Match", "*"));
         Assert.Equal(HttpStatusCode.OK, created.Status);
-        HttpAnswer again = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation("If-None-Match", "*"));
+        HttpReply again = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation("If-None-Match", "*"));
         again.AssertProblem(ErrorCode.ConditionFailed);
         Assert.Equal(HttpStatusCode.PreconditionFailed, again.Status);
 
@@ -95,11 +95,11 @@ public sealed class HttpConfigTests : IAsyncLifetime
         await PutAsync("k", "2");
         foreach ((string method, string path) in new[] { ("GET", "/v1/config/k"), ("HEAD", "/v1/config/k"), ("GET", "/v1/config?prefix=k") })
         {
-            HttpAnswer answer = await _silo.SendAsync(
+            HttpReply response = await _silo.SendAsync(
                 method, path, null, request => request.Headers.TryAddWithoutValidation("If-None-Match", known));
-            Assert.Equal(isUnchanged ? HttpStatusCode.NotModified : HttpStatusCode.OK, answer.Status);
-            Assert.Equal(isUnchanged || method == "HEAD", answer.Body.Length == 0);
-            Assert.EndsWith("\"2\"", answer.Headers["ETag"], StringComparison.Ordinal);
+            Assert.Equal(isUnchanged ? HttpStatusCode.NotModified : HttpStatusCode.OK, response.Status);
+            Assert.Equal(isUnchanged || method == "HEAD", response.Body.Length == 0);
+            Assert.EndsWith("\"2\"", response.Headers["ETag"], StringComparison.Ordinal);
         }
     }
 
@@ -112,8 +112,8 @@ public sealed class HttpConfigTests : IAsyncLifetime
     [InlineData("If-None-Match", "\"1\"")]
     public async Task Unsupported_precondition_is_rejected(string header, string value)
     {
-        HttpAnswer answer = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation(header, value));
-        answer.AssertProblem(ErrorCode.InvalidRequest);
+        HttpReply response = await PutAsync("k", "1", request => request.Headers.TryAddWithoutValidation(header, value));
+        response.AssertProblem(ErrorCode.InvalidRequest);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -123,7 +123,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
         long session = _state.Create();
         await PutAsync($"nodes/1?sessionId={session}&bindSession=true", "here");
 
-        HttpAnswer shown = await _silo.SendAsync("GET", "/v1/config/nodes/1");
+        HttpReply shown = await _silo.SendAsync("GET", "/v1/config/nodes/1");
         Assert.Equal($"{session}", shown.Headers["X-Coordinator-Session"]);
         JsonElement entry = (await _silo.SendAsync("GET", "/v1/config?prefix=nodes/")).Json.GetProperty("entries")[0];
         Assert.Equal($"{session}", entry.GetProperty("sessionId").GetString());
@@ -141,13 +141,13 @@ public sealed class HttpConfigTests : IAsyncLifetime
              "then":[{"put":"a","value":"1"},{"put":"b","valueBase64":"//4=","contentType":"image/png"},{"get":"a"}],
              "else":[{"get":"a"},{"get":"none"},{"delete":"a"},{"deletePrefix":"b"}]}
             """;
-        HttpAnswer created = await PostAsync("/v1/txn", Create);
+        HttpReply created = await PostAsync("/v1/txn", Create);
         Assert.True(created.Json.GetProperty("succeeded").GetBoolean());
         Assert.Equal(1, created.Json.GetProperty("revision").GetInt64());
         Assert.Equal("1", created.Json.GetProperty("results")[2].GetProperty("entry").GetProperty("value").GetString());
         Assert.Equal("image/png", (await _silo.SendAsync("GET", "/v1/config/b")).Headers["Content-Type"]);
 
-        HttpAnswer second = await PostAsync("/v1/txn", Create);
+        HttpReply second = await PostAsync("/v1/txn", Create);
         Assert.False(second.Json.GetProperty("succeeded").GetBoolean());
         Assert.Equal(
             """[{"entry":{"key":"a","contentType":"text/plain; charset=utf-8","version":1,"createRevision":1,"modifyRevision":1,"value":"1"}},{"entry":null},{"deleted":1},{"deleted":1}]""",
@@ -213,9 +213,9 @@ public sealed class HttpConfigTests : IAsyncLifetime
             return _state.State.Query(query);
     }
 
-    private Task<HttpAnswer> PostAsync(string path, string body) => _silo.SendAsync("POST", path, body);
+    private Task<HttpReply> PostAsync(string path, string body) => _silo.SendAsync("POST", path, body);
 
-    private Task<HttpAnswer> PutAsync(string key, string value, Action<HttpRequestMessage>? with = null) =>
+    private Task<HttpReply> PutAsync(string key, string value, Action<HttpRequestMessage>? with = null) =>
         _silo.SendAsync("PUT", $"/v1/config/{key}", null, request =>
         {
             request.Content = new StringContent(value, Encoding.UTF8);

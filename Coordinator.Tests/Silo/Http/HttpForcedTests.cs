@@ -21,14 +21,14 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [Fact]
     public async Task Acquiring_several_resources_returns_a_token_floor_for_each_resource()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
 
-        HttpAnswer answer = await PostAsync("locks/a/acquire",
+        HttpReply response = await PostAsync("locks/a/acquire",
             """{"sessionId":7,"also":[{"name":"b","mode":"shared"},{"kind":"semaphore","name":"s","permits":2,"limit":5}]}""");
 
         Assert.Equal(
             """[{"kind":"lock","name":"b","floor":4},{"kind":"semaphore","name":"s","floor":9}]""",
-            answer.Json.GetProperty("also").GetRawText());
+            response.Json.GetProperty("also").GetRawText());
         Assert.Equal(
             new AcquireLock
             {
@@ -49,10 +49,10 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("leases", HoldingKind.Lease)]
     public async Task Force_release_and_request_release_work_for_every_resource_kind(string path, HoldingKind kind)
     {
-        Answer(new CommandResult { Outcome = Outcome.Done });
+        Response(new CommandResult { Outcome = Outcome.Done });
 
         await PostAsync($"{path}/a/b/force-release", """{"token":5,"reason":"hangs"}""");
-        HttpAnswer asked = await PostAsync($"{path}/a/b/request-release", """{"sessionId":"7","requestId":2,"reason":"please"}""");
+        HttpReply asked = await PostAsync($"{path}/a/b/request-release", """{"sessionId":"7","requestId":2,"reason":"please"}""");
 
         Assert.Equal("""{"name":"a/b","requested":true}""", asked.Text.TrimEnd());
         Assert.Equal(
@@ -85,21 +85,21 @@ public sealed class HttpForcedTests : IAsyncLifetime
         };
         _silo.Group.Querying = _ => Task.FromResult(new QueryAnswer { ForcedReleases = { forced }, More = true });
 
-        HttpAnswer answer = await _silo.SendAsync("GET", "/v1/forced-releases?after=0&limit=1");
+        HttpReply response = await _silo.SendAsync("GET", "/v1/forced-releases?after=0&limit=1");
 
         Assert.Equal(
             """{"forcedReleases":[{"number":3,"index":8,"agoSeconds":0.5,"kind":"lease","name":"l","token":6,"owner":"o","caller":"c","reason":"r"}],"more":true}""",
-            answer.Text.TrimEnd());
+            response.Text.TrimEnd());
         Assert.Equal(new ListForcedReleases { Limit = 1 }, Assert.Single(_silo.Group.Asked).ListForcedReleases);
     }
 
     [Fact]
     public async Task Cancel_wait_request_cancels_the_wait_or_reports_that_the_lock_was_already_granted()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
-        HttpAnswer granted = await PostAsync("sessions/7/cancel-wait", """{"requestId":2}""");
-        Answer(new CommandResult { Outcome = Outcome.Cancelled, Token = 9 });
-        HttpAnswer cancelled = await PostAsync("sessions/7/cancel-wait", """{"entryIndex":"8","releaseIfGranted":true}""");
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
+        HttpReply granted = await PostAsync("sessions/7/cancel-wait", """{"requestId":2}""");
+        Response(new CommandResult { Outcome = Outcome.Cancelled, Token = 9 });
+        HttpReply cancelled = await PostAsync("sessions/7/cancel-wait", """{"entryIndex":"8","releaseIfGranted":true}""");
 
         Assert.Equal("""{"sessionId":"7","cancelled":false,"token":9,"floor":4}""", granted.Text.TrimEnd());
         Assert.Equal("""{"sessionId":"7","cancelled":true}""", cancelled.Text.TrimEnd());
@@ -119,9 +119,13 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("x", "")]
     public async Task Trace_id_comes_from_the_header_when_the_body_has_none(string header, string expected)
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, TtlUs = 1 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, TtlUs = 1 });
         foreach ((string path, string body) in new[]
-            { ("locks/a/acquire", """{"sessionId":7}"""), ("leases/a/acquire", """{"ttlSeconds":5}"""), ("locks/a/acquire", """{"sessionId":7,"traceId":"own"}""") })
+            {
+                ("locks/a/acquire", """{"sessionId":7}"""),
+                ("leases/a/acquire", """{"ttlSeconds":5}"""),
+                ("locks/a/acquire", """{"sessionId":7,"traceId":"own"}"""),
+            })
         {
             await _silo.SendAsync("POST", $"/v1/{path}", body, request => request.Headers.TryAddWithoutValidation("traceparent", header));
         }
@@ -135,10 +139,10 @@ public sealed class HttpForcedTests : IAsyncLifetime
     public async Task Peers_can_be_described_added_removed_and_made_leader()
     {
         JsonElement group = (await _silo.SendAsync("GET", "/v1/groups/0/peers")).Json;
-        HttpAnswer added = await PostAsync("groups/0/peers", """{"nonce":"7d0fa2a4-6b1c-4a4e-9a6e-0d8a3f4f2f11"}""");
-        HttpAnswer led = await PostAsync("groups/0/transfer-leadership", """{"to":2}""");
-        HttpAnswer removed = await _silo.SendAsync("DELETE", "/v1/groups/0/peers/4");
-        HttpAnswer confirmed = await PostAsync("confirm-upgrade", """{"level":3}""");
+        HttpReply added = await PostAsync("groups/0/peers", """{"nonce":"7d0fa2a4-6b1c-4a4e-9a6e-0d8a3f4f2f11"}""");
+        HttpReply led = await PostAsync("groups/0/transfer-leadership", """{"to":2}""");
+        HttpReply removed = await _silo.SendAsync("DELETE", "/v1/groups/0/peers/4");
+        HttpReply confirmed = await PostAsync("confirm-upgrade", """{"level":3}""");
 
         Assert.Equal((2, 1), (group.GetProperty("leader").GetInt32(), group.GetProperty("failuresTolerated").GetInt32()));
         Assert.Equal(
@@ -146,7 +150,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
             group.GetProperty("peers").GetRawText());
         Assert.Equal(
             ["""{"peer":4,"role":"learner"}""", """{"leader":2,"term":7}""", """{"peer":4,"removed":true}""", """{"level":3}"""],
-            new[] { added, led, removed, confirmed }.Select(answer => answer.Text.TrimEnd()));
+            new[] { added, led, removed, confirmed }.Select(response => response.Text.TrimEnd()));
         Assert.Equal(
             [
                 ClusterRequest.RequestOneofCase.Describe, ClusterRequest.RequestOneofCase.AddPeer,
@@ -174,24 +178,24 @@ public sealed class HttpForcedTests : IAsyncLifetime
         string session = await silo.CreateSessionAsync();
         await silo.SendAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{session}}"}""");
         using EventReader stream = await EventReader.OpenAsync(silo.Client, "/v1/config?watch=true");
-        Task<HttpAnswer>[] waits = [WaitAsync(), WaitAsync()];
-        foreach (Task<HttpAnswer> _ in waits)
-            Assert.True(await silo.Group.Waiting.WaitAsync(HttpTestSilo.Patience));
+        Task<HttpReply>[] waits = [WaitAsync(), WaitAsync()];
+        foreach (Task<HttpReply> _ in waits)
+            Assert.True(await silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
         (await WaitAsync()).AssertProblem(ErrorCode.Overloaded);
         (await silo.SendAsync("GET", "/v1/config?watch=true")).AssertProblem(ErrorCode.TooManyWatches);
-        HttpAnswer released = await silo.SendAsync("POST", "/v1/locks/a/release", $$"""{"sessionId":"{{session}}"}""");
+        HttpReply released = await silo.SendAsync("POST", "/v1/locks/a/release", $$"""{"sessionId":"{{session}}"}""");
         Assert.Equal(HttpStatusCode.OK, released.Status);
 
         silo.Client.CancelPendingRequests();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(waits));
 
-        Task<HttpAnswer> WaitAsync() =>
+        Task<HttpReply> WaitAsync() =>
             silo.SendAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{session}}","waitSeconds":"unbounded"}""");
     }
 
-    private void Answer(CommandResult result) =>
+    private void Response(CommandResult result) =>
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = result });
 
-    private Task<HttpAnswer> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);
+    private Task<HttpReply> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);
 }

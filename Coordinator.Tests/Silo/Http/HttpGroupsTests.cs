@@ -23,7 +23,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     {
         for (int group = 0; group < Groups; group++)
         {
-            HttpAnswer put = await _silo.SendAsync("PUT", $"/v1/config/{In[group]}/key", """{"any":"value"}""");
+            HttpReply put = await _silo.SendAsync("PUT", $"/v1/config/{In[group]}/key", """{"any":"value"}""");
             Assert.Equal(HttpStatusCode.OK, put.Status);
             Assert.Equal($"{group}", put.Headers["X-Coordinator-Group"]);
             Assert.Equal([$"{In[group]}/key"], _silo.GroupAt(group).Proposed.Select(command => command.PutConfig.Key));
@@ -35,31 +35,31 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     {
         string session = await CreateSessionAsync(2);
         Assert.Matches("^2-[1-9][0-9]*$", session);
-        HttpAnswer got = await _silo.SendAsync("GET", $"/v1/sessions/{session}");
+        HttpReply got = await _silo.SendAsync("GET", $"/v1/sessions/{session}");
         Assert.Equal(session, got.Json.GetProperty("sessionId").GetString());
         Assert.Equal("2", got.Headers["X-Coordinator-Group"]);
-        HttpAnswer kept = await _silo.SendAsync("POST", $"/v1/sessions/{session}/keepalive");
+        HttpReply kept = await _silo.SendAsync("POST", $"/v1/sessions/{session}/keepalive");
         Assert.Equal(session, kept.Json.GetProperty("sessionId").GetString());
         Assert.Equal(1, _silo.GroupAt(2).KeptAlive);
-        HttpAnswer ended = await _silo.SendAsync("DELETE", $"/v1/sessions/{session}");
+        HttpReply ended = await _silo.SendAsync("DELETE", $"/v1/sessions/{session}");
         Assert.Equal(session, ended.Json.GetProperty("sessionId").GetString());
     }
 
     [Fact]
     public async Task Session_without_a_valid_namespace_is_rejected()
     {
-        HttpAnswer refused = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""");
-        refused.AssertProblem(ErrorCode.InvalidRequest);
-        Assert.Contains("namespace", refused.Text, StringComparison.Ordinal);
-        refused = await _silo.SendAsync("POST", "/v1/sessions", $$"""{"ttlSeconds":10,"namespace":"{{new string('ä', 1024)}}"}""");
-        refused.AssertProblem(ErrorCode.InvalidName);
+        HttpReply rejected = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":10}""");
+        rejected.AssertProblem(ErrorCode.InvalidRequest);
+        Assert.Contains("namespace", rejected.Text, StringComparison.Ordinal);
+        rejected = await _silo.SendAsync("POST", "/v1/sessions", $$"""{"ttlSeconds":10,"namespace":"{{new string('ä', 1024)}}"}""");
+        rejected.AssertProblem(ErrorCode.InvalidName);
     }
 
     [Fact]
     public async Task Holder_and_session_listings_include_the_group_in_session_ids()
     {
         string session = await CreateSessionAsync(1);
-        HttpAnswer granted = await _silo.SendAsync("POST", $"/v1/locks/{In[1]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
+        HttpReply granted = await _silo.SendAsync("POST", $"/v1/locks/{In[1]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
         Assert.Equal(session, granted.Json.GetProperty("sessionId").GetString());
         JsonElement info = (await _silo.SendAsync("GET", $"/v1/locks/{In[1]}/door")).Json;
         Assert.Equal(session, info.GetProperty("holders")[0].GetProperty("sessionId").GetString());
@@ -71,9 +71,9 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     public async Task Acquire_request_is_rejected_if_its_session_and_its_lock_belong_to_different_groups()
     {
         string session = await CreateSessionAsync(1);
-        HttpAnswer refused = await _silo.SendAsync("POST", $"/v1/locks/{In[0]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
-        refused.AssertProblem(ErrorCode.SpansGroups);
-        Assert.Contains($"{In[0]}/door", refused.Text, StringComparison.Ordinal);
+        HttpReply rejected = await _silo.SendAsync("POST", $"/v1/locks/{In[0]}/door/acquire", $$"""{"sessionId":"{{session}}"}""");
+        rejected.AssertProblem(ErrorCode.SpansGroups);
+        Assert.Contains($"{In[0]}/door", rejected.Text, StringComparison.Ordinal);
         Assert.Empty(_silo.GroupAt(0).Proposed);
         Assert.Single(_silo.GroupAt(1).Proposed);
     }
@@ -83,9 +83,9 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     {
         string own = await CreateSessionAsync(1);
         string other = await CreateSessionAsync(2);
-        HttpAnswer refused = await _silo.SendAsync(
+        HttpReply rejected = await _silo.SendAsync(
             "POST", $"/v1/elections/{In[1]}/hand-over", $$"""{"sessionId":"{{own}}","toSessionId":"{{other}}"}""");
-        refused.AssertProblem(ErrorCode.SpansGroups);
+        rejected.AssertProblem(ErrorCode.SpansGroups);
     }
 
     [Theory]
@@ -107,13 +107,13 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     [Fact]
     public async Task Request_with_keys_or_locks_from_two_groups_is_rejected()
     {
-        HttpAnswer refused = await _silo.SendAsync(
+        HttpReply rejected = await _silo.SendAsync(
             "POST", "/v1/txn", $$"""{"then":[{"put":"{{In[0]}}/a","value":"1"},{"put":"{{In[1]}}/b","value":"2"}]}""");
-        refused.AssertProblem(ErrorCode.SpansGroups);
+        rejected.AssertProblem(ErrorCode.SpansGroups);
         string session = await CreateSessionAsync(0);
-        refused = await _silo.SendAsync(
+        rejected = await _silo.SendAsync(
             "POST", $"/v1/locks/{In[0]}/acquire", $$"""{"sessionId":"{{session}}","also":[{"name":"{{In[2]}}"}]}""");
-        refused.AssertProblem(ErrorCode.SpansGroups);
+        rejected.AssertProblem(ErrorCode.SpansGroups);
         Assert.Empty(_silo.GroupAt(1).Proposed);
     }
 
@@ -136,7 +136,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         foreach (string path in (string[])["/v1/sessions", "/v1/forced-releases"])
         {
             (await _silo.SendAsync("GET", path)).AssertProblem(ErrorCode.InvalidRequest);
-            HttpAnswer listed = await _silo.SendAsync("GET", $"{path}?group=2");
+            HttpReply listed = await _silo.SendAsync("GET", $"{path}?group=2");
             Assert.Equal(HttpStatusCode.OK, listed.Status);
             Assert.Equal("2", listed.Headers["X-Coordinator-Group"]);
             (await _silo.SendAsync("GET", $"{path}?group=3")).AssertProblem(ErrorCode.InvalidRequest);
@@ -170,9 +170,9 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         Assert.True(status.GetProperty("ready").GetBoolean());
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/health/ready")).Status);
         _silo.GroupAt(1).Ready = false;
-        HttpAnswer refused = await _silo.SendAsync("GET", "/health/ready");
-        refused.AssertProblem(ErrorCode.NoQuorum);
-        Assert.Contains("1 of 3 groups", refused.Text, StringComparison.Ordinal);
+        HttpReply rejected = await _silo.SendAsync("GET", "/health/ready");
+        rejected.AssertProblem(ErrorCode.NoQuorum);
+        Assert.Contains("1 of 3 groups", rejected.Text, StringComparison.Ordinal);
         Assert.False((await _silo.SendAsync("GET", "/v1/status")).Json.GetProperty("ready").GetBoolean());
     }
 
@@ -209,7 +209,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         foreach ((int group, ErrorCode code) in ((int, ErrorCode)[])[
             (0, ErrorCode.SpansGroups), (2, ErrorCode.SpansGroups), (3, ErrorCode.InvalidRequest), (-1, ErrorCode.InvalidRequest)])
         {
-            await AssertRefusedAsync(client, group, code);
+            await AssertRejectedAsync(client, group, code);
         }
 
         Assert.Single(_silo.GroupAt(1).Proposed);
@@ -246,7 +246,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
         Assert.Equal((1, 0), (_silo.GroupAt(0).Watchers, _silo.GroupAt(1).Watchers));
     }
 
-    private static async Task AssertRefusedAsync(WireTestClient client, int group, ErrorCode code)
+    private static async Task AssertRejectedAsync(WireTestClient client, int group, ErrorCode code)
     {
         var put = new ClientFrame { CorrelationId = 1, Group = group, Command = new Command { PutConfig = new PutConfig { Key = In[1] } } };
         Assert.Equal(code, (await client.AskAsync(put)).Command.Result.Error);

@@ -19,15 +19,15 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task Lock_can_be_acquired_as_shared_upgraded_or_reentrant()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4, Holds = 2 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4, Holds = 2 });
 
-        HttpAnswer answer = await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"shared","maxHoldSeconds":2,"lockDelaySeconds":0.5}""");
+        HttpReply response = await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"shared","maxHoldSeconds":2,"lockDelaySeconds":0.5}""");
         await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"upgrade"}""");
         await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"upgradeable"}""");
         await PostAsync("locks/a/b/acquire", """{"sessionId":7,"reentrant":true,"traceId":"t-1"}""");
         await PostAsync("locks/a/b/acquire", """{"sessionId":7,"atLeastSeconds":600}""");
 
-        Assert.Equal((4L, 2), (answer.Json.GetProperty("floor").GetInt64(), answer.Json.GetProperty("holds").GetInt32()));
+        Assert.Equal((4L, 2), (response.Json.GetProperty("floor").GetInt64(), response.Json.GetProperty("holds").GetInt32()));
         Assert.Equal(
             [
                 new AcquireLock { Name = "a/b", Shared = true, MaxHoldUs = 2_000_000, LockDelayUs = 500_000 },
@@ -45,7 +45,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("elections/e/campaign", """{"sessionId":7,"maxHoldSeconds":0}""")]
     public async Task A_maximum_hold_time_of_zero_means_no_limit(string path, string body)
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
 
         await PostAsync(path, body);
 
@@ -55,11 +55,11 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task Permits_of_a_semaphore_are_acquired_and_released()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
         await PostAsync("semaphores/s/acquire", """{"sessionId":7,"permits":2,"limit":5,"waitSeconds":5}""");
         await PostAsync("semaphores/s/acquire", """{"sessionId":7,"limit":5}""");
-        Answer(new CommandResult { Outcome = Outcome.Released, Token = 9 });
-        HttpAnswer released = await PostAsync("semaphores/s/release", """{"sessionId":7,"token":9,"permits":2}""");
+        Response(new CommandResult { Outcome = Outcome.Released, Token = 9 });
+        HttpReply released = await PostAsync("semaphores/s/release", """{"sessionId":7,"token":9,"permits":2}""");
 
         Assert.True(released.Json.GetProperty("released").GetBoolean());
         Assert.Equal([2, 1], _silo.Group.Proposed.Take(2).Select(command => command.AcquireLock.Permits));
@@ -71,11 +71,11 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task Candidate_can_campaign_proclaim_hand_over_and_resign()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
         await PostAsync("elections/e/campaign", """{"sessionId":7,"value":"host-1","waitSeconds":"unbounded"}""");
-        Answer(new CommandResult { Outcome = Outcome.Done, Token = 9 });
-        HttpAnswer proclaimed = await PostAsync("elections/e/proclaim", """{"sessionId":7,"value":"host-2"}""");
-        Answer(new CommandResult { Outcome = Outcome.Released, Token = 9 });
+        Response(new CommandResult { Outcome = Outcome.Done, Token = 9 });
+        HttpReply proclaimed = await PostAsync("elections/e/proclaim", """{"sessionId":7,"value":"host-2"}""");
+        Response(new CommandResult { Outcome = Outcome.Released, Token = 9 });
         await PostAsync("elections/e/hand-over", """{"sessionId":7,"toSessionId":"8"}""");
         await PostAsync("elections/e/resign", """{"sessionId":7}""");
 
@@ -93,15 +93,15 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task A_lease_is_acquired_renewed_and_released_without_a_session()
     {
-        Answer(new CommandResult { Outcome = Outcome.Granted, Token = 43, Floor = 43, TtlUs = 30_000_000 });
+        Response(new CommandResult { Outcome = Outcome.Granted, Token = 43, Floor = 43, TtlUs = 30_000_000 });
         JsonElement lease = (await PostAsync("leases/l/acquire", """{"owner":"job-7","ttlSeconds":30}""")).Json;
         Assert.Equal(
             ("43", 43L, 30m),
             (lease.GetProperty("leaseId").GetString(), lease.GetProperty("token").GetInt64(),
                 lease.GetProperty("expiresInSeconds").GetDecimal()));
 
-        Answer(new CommandResult { Error = ErrorCode.LeaseNotFound });
-        HttpAnswer late = await PostAsync("leases/l/renew", """{"leaseId":"43"}""");
+        Response(new CommandResult { Error = ErrorCode.LeaseNotFound });
+        HttpReply late = await PostAsync("leases/l/renew", """{"leaseId":"43"}""");
 
         late.AssertProblem(ErrorCode.LeaseNotFound);
         Assert.Equal(HttpStatusCode.NotFound, late.Status);
@@ -127,8 +127,8 @@ public sealed class HttpHoldingTests : IAsyncLifetime
         Assert.Empty(_silo.Group.Proposed);
     }
 
-    private void Answer(CommandResult result) =>
+    private void Response(CommandResult result) =>
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = result });
 
-    private Task<HttpAnswer> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);
+    private Task<HttpReply> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);
 }

@@ -30,7 +30,8 @@ public sealed class HttpJobTests : IAsyncLifetime
     [Fact]
     public async Task A_run_is_scheduled_started_ended_and_shown_in_the_job_status()
     {
-        long version = (await PostAsync("schedule", """ "schedule":"0 2 * * *","nextDueAt":"2026-12-22T02:00:00Z" """)).GetProperty("scheduleVersion").GetInt64();
+        long version = (await PostAsync("schedule", """ "schedule":"0 2 * * *","nextDueAt":"2026-12-22T02:00:00Z" """))
+            .GetProperty("scheduleVersion").GetInt64();
         string start = $""" "scheduleVersion":{version},"dueAt":"2026-12-22T03:00:00+01:00","nextDueAt":"2026-12-23T02:00:00Z","label":"host" """;
         (await SendAsync("start", start)).AssertProblem(ErrorCode.RunNotDue);
         _group.UnixMs += 3_600_000;
@@ -60,7 +61,8 @@ public sealed class HttpJobTests : IAsyncLifetime
         Assert.True((await _silo.SendAsync("POST", $"{Job}/pause")).Json.GetProperty("paused").GetBoolean());
         Assert.True((await GetAsync()).GetProperty("paused").GetBoolean());
         Assert.True((await _silo.SendAsync("POST", $"{Job}/resume")).Json.GetProperty("resumed").GetBoolean());
-        Assert.True((await _silo.SendAsync("POST", $"{Job}/run-now", $$"""{"sessionId":"{{_session}}","requestId":1}""")).Json.GetProperty("requested").GetBoolean());
+        Assert.True((await _silo.SendAsync("POST", $"{Job}/run-now", $$"""{"sessionId":"{{_session}}","requestId":1}"""))
+            .Json.GetProperty("requested").GetBoolean());
         Assert.True((await GetAsync()).GetProperty("pending").GetProperty("askedFor").GetBoolean());
         (await _silo.SendAsync("DELETE", Job)).AssertProblem(ErrorCode.JobInUse);
 
@@ -75,11 +77,11 @@ public sealed class HttpJobTests : IAsyncLifetime
 
     private async Task<JsonElement> PostAsync(string verb, string fields)
     {
-        HttpAnswer answer = await SendAsync(verb, fields);
-        Assert.True(answer.Code is null, answer.Text);
-        return answer.Json;
+        HttpReply response = await SendAsync(verb, fields);
+        Assert.True(response.Code is null, response.Text);
+        return response.Json;
     }
 
-    private Task<HttpAnswer> SendAsync(string verb, string fields) =>
+    private Task<HttpReply> SendAsync(string verb, string fields) =>
         _silo.SendAsync("POST", $"{Job}/{verb}", $$"""{"sessionId":"{{_session}}",{{fields}}}""");
 }

@@ -83,13 +83,13 @@ public sealed partial class HttpPageTablesTests : IAsyncLifetime
             fields["mode"] = "upgrade";
         fields[field] = 7;
         fields["~"] = 1;
-        HttpAnswer answer = method == "POST" || route == "PUT /v1/access"
+        HttpReply response = method == "POST" || route == "PUT /v1/access"
             ? await _silo.SendAsync(method, path, fields.ToJsonString())
             : await _silo.SendAsync(
                 method, $"{path}{(query.Length > 0 ? query + "&" : "?")}{string.Join('&', fields.Select(one => $"{one.Key}={one.Value}"))}",
                 method == "PUT" ? "1" : null);
         Assert.Equal(0, _silo.Group.Reached);
-        return !answer.Json.GetProperty("detail").GetString()!.Contains($"Unknown field \"{field}\"", StringComparison.Ordinal);
+        return !response.Json.GetProperty("detail").GetString()!.Contains($"Unknown field \"{field}\"", StringComparison.Ordinal);
     }
 
     private static string[] FieldsIn(string cell) =>

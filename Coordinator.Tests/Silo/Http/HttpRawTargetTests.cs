@@ -32,8 +32,8 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("/v1/config/v1/connect", "v1/connect")]
     public async Task A_key_in_the_request_path_is_percent_decoded_exactly_once(string target, string name)
     {
-        HttpAnswer answer = await _silo.SendTargetAsync(target, "PUT");
-        Assert.Equal(HttpStatusCode.OK, answer.Status);
+        HttpReply response = await _silo.SendTargetAsync(target, "PUT");
+        Assert.Equal(HttpStatusCode.OK, response.Status);
         Assert.Equal(name, _silo.Group.Proposed.Single().PutConfig.Key);
     }
 
@@ -120,8 +120,8 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [Fact]
     public async Task A_request_with_an_absolute_URL_for_another_host_is_rejected()
     {
-        HttpAnswer answer = await _silo.SendTargetAsync("http://evil.example/v1/config/a", "PUT");
-        Assert.InRange((int)answer.Status, 400, 499);
+        HttpReply response = await _silo.SendTargetAsync("http://evil.example/v1/config/a", "PUT");
+        Assert.InRange((int)response.Status, 400, 499);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -142,8 +142,8 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("v1/config/a")]
     public async Task A_URL_that_the_web_server_rejects_never_reaches_the_Raft_group(string target)
     {
-        HttpAnswer answer = await _silo.SendTargetAsync(Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(target)), "PUT");
-        Assert.Equal(HttpStatusCode.BadRequest, answer.Status);
+        HttpReply response = await _silo.SendTargetAsync(Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(target)), "PUT");
+        Assert.Equal(HttpStatusCode.BadRequest, response.Status);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -154,10 +154,10 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     [InlineData("fffffffffffffffffffffffff")]
     public async Task A_body_with_invalid_chunked_framing_is_rejected_with_InvalidRequest(string size)
     {
-        HttpAnswer answer = await _silo.SendRawAsync(
+        HttpReply response = await _silo.SendRawAsync(
             $"PUT /v1/config/a HTTP/1.1\r\nHost: localhost:{_silo.Address.Port}\r\n"
             + $"Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n{size}\r\n");
-        answer.AssertProblem(ErrorCode.InvalidRequest);
+        response.AssertProblem(ErrorCode.InvalidRequest);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -167,10 +167,10 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
         foreach ((string request, ErrorCode code) in new[]
             { ("PUT /v1/config/a", ErrorCode.ValueTooLarge), ("POST /v1/sessions", ErrorCode.RequestTooLarge) })
         {
-            HttpAnswer answer = await _silo.SendRawAsync(
+            HttpReply response = await _silo.SendRawAsync(
                 $"{request} HTTP/1.1\r\nHost: localhost:{_silo.Address.Port}\r\n"
                 + "Content-Length: 99999999999\r\nExpect: 100-continue\r\nConnection: close\r\n\r\n");
-            answer.AssertProblem(code);
+            response.AssertProblem(code);
         }
     }
 }

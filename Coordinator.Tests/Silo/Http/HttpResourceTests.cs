@@ -19,24 +19,24 @@ public sealed class HttpResourceTests : IAsyncLifetime
         await _silo.SendAsync("GET", "/v1/config/app/x", change: request => request.Headers.Add("X-Raft-Index", "17"));
         Assert.Equal(17, _silo.Group.Asked.Single().SeenIndex);
 
-        HttpAnswer refused = await _silo.SendAsync("GET", "/v1/config/app/x", change: request => request.Headers.Add("X-Raft-Index", "-1"));
-        refused.AssertProblem(ErrorCode.InvalidRequest);
+        HttpReply rejected = await _silo.SendAsync("GET", "/v1/config/app/x", change: request => request.Headers.Add("X-Raft-Index", "-1"));
+        rejected.AssertProblem(ErrorCode.InvalidRequest);
     }
 
     [Fact]
     public async Task A_session_is_created_shown_kept_alive_and_ended()
     {
-        HttpAnswer created = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":2.5,"metadata":"job 7"}""");
+        HttpReply created = await _silo.SendAsync("POST", "/v1/sessions", """{"ttlSeconds":2.5,"metadata":"job 7"}""");
         Assert.Equal(HttpStatusCode.OK, created.Status);
         Assert.Equal(2.5m, created.Json.GetProperty("ttlSeconds").GetDecimal());
         string id = created.Json.GetProperty("sessionId").GetString()!;
 
-        HttpAnswer shown = await _silo.SendAsync("GET", $"/v1/sessions/{id}");
+        HttpReply shown = await _silo.SendAsync("GET", $"/v1/sessions/{id}");
         Assert.Equal("job 7", shown.Json.GetProperty("metadata").GetString());
-        HttpAnswer listed = await _silo.SendAsync("GET", "/v1/sessions?limit=10");
+        HttpReply listed = await _silo.SendAsync("GET", "/v1/sessions?limit=10");
         Assert.Equal(id, listed.Json.GetProperty("sessions")[0].GetProperty("sessionId").GetString());
 
-        HttpAnswer kept = await _silo.SendAsync("POST", $"/v1/sessions/{id}/keepalive");
+        HttpReply kept = await _silo.SendAsync("POST", $"/v1/sessions/{id}/keepalive");
         Assert.Equal(2.5m, kept.Json.GetProperty("ttlSeconds").GetDecimal());
 
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("DELETE", $"/v1/sessions/{id}")).Status);
@@ -62,7 +62,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     {
         string mine = await _silo.CreateSessionAsync(), other = await _silo.CreateSessionAsync();
 
-        HttpAnswer acquired = await _silo.SendAsync("POST", "/v1/locks/orders/42/acquire",
+        HttpReply acquired = await _silo.SendAsync("POST", "/v1/locks/orders/42/acquire",
             $$"""{"sessionId":"{{mine}}","waitSeconds":5,"mode":"exclusive","label":"billing"}""");
         Assert.Equal(HttpStatusCode.OK, acquired.Status);
         long token = acquired.Json.GetProperty("token").GetInt64();
@@ -70,9 +70,9 @@ public sealed class HttpResourceTests : IAsyncLifetime
         Assert.Equal(token, acquired.Json.GetProperty("floor").GetInt64());
         Assert.Equal("orders/42", acquired.Json.GetProperty("name").GetString());
 
-        HttpAnswer refused = await _silo.SendAsync("POST", "/v1/locks/orders/42/acquire", $$"""{"sessionId":{{other}}}""");
-        refused.AssertProblem(ErrorCode.LockNotAcquired);
-        Assert.Equal("7", refused.Headers["X-Raft-Term"]);
+        HttpReply rejected = await _silo.SendAsync("POST", "/v1/locks/orders/42/acquire", $$"""{"sessionId":{{other}}}""");
+        rejected.AssertProblem(ErrorCode.LockNotAcquired);
+        Assert.Equal("7", rejected.Headers["X-Raft-Term"]);
 
         JsonElement holder = (await _silo.SendAsync("GET", "/v1/locks/orders/42")).Json.GetProperty("holders")[0];
         Assert.Equal(mine, holder.GetProperty("sessionId").GetString());
@@ -82,7 +82,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
 
         string release = $$"""{"sessionId":"{{mine}}","token":{{token - 1}}}""";
         (await _silo.SendAsync("POST", "/v1/locks/orders/42/release", release)).AssertProblem(ErrorCode.LockNotHeld);
-        HttpAnswer released = await _silo.SendAsync("POST", "/v1/locks/orders/42/release",
+        HttpReply released = await _silo.SendAsync("POST", "/v1/locks/orders/42/release",
             $$"""{"sessionId":"{{mine}}","token":{{token}}}""");
         Assert.True(released.Json.GetProperty("released").GetBoolean());
         (await _silo.SendAsync("GET", "/v1/locks/orders/42")).AssertProblem(ErrorCode.LockNotFound);
@@ -93,8 +93,8 @@ public sealed class HttpResourceTests : IAsyncLifetime
     {
         CommandResult givenBack = new() { Outcome = Outcome.Cancelled, Token = 9 };
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = givenBack });
-        HttpAnswer answer = await _silo.SendAsync("POST", "/v1/locks/a/acquire", """{"sessionId":7,"requestId":3}""");
-        answer.AssertProblem(ErrorCode.LockNotAcquired);
+        HttpReply response = await _silo.SendAsync("POST", "/v1/locks/a/acquire", """{"sessionId":7,"requestId":3}""");
+        response.AssertProblem(ErrorCode.LockNotAcquired);
     }
 
     [Fact]
@@ -120,24 +120,24 @@ public sealed class HttpResourceTests : IAsyncLifetime
         using StringContent body = new($$"""{"sessionId":"{{other}}","waitSeconds":60}""",
             new MediaTypeHeaderValue("application/json"));
         Task<HttpResponseMessage> waiting = _silo.Client.PostAsync("/v1/locks/a/acquire", body, leave.Token);
-        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
         await leave.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
-        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
     }
 
     [Fact]
     public async Task A_value_is_returned_unchanged_with_its_content_type_version_and_revisions()
     {
         byte[] value = [0, 255, 13, 10];
-        HttpAnswer put = await PutAsync("/v1/config/app/x", value, "application/x-thing; a=\"b\"");
+        HttpReply put = await PutAsync("/v1/config/app/x", value, "application/x-thing; a=\"b\"");
         Assert.Equal(1, put.Json.GetProperty("version").GetInt64());
         Assert.Equal(1, put.Json.GetProperty("revision").GetInt64());
         await PutAsync("/v1/config/app/x", value, "application/x-thing; a=\"b\"");
 
-        HttpAnswer got = await _silo.SendAsync("GET", "/v1/config/app/x?consistency=serializable");
+        HttpReply got = await _silo.SendAsync("GET", "/v1/config/app/x?consistency=serializable");
 
         Assert.Equal(value, got.Body);
         Assert.Equal("application/x-thing; a=\"b\"", got.Headers["Content-Type"]);
@@ -159,7 +159,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     public async Task Stored_HTML_cannot_run_scripts_in_the_servers_origin()
     {
         await PutAsync("/v1/config/page", "<script>alert(1)</script>"u8.ToArray(), "text/html");
-        HttpAnswer got = await _silo.SendAsync("GET", "/v1/config/page");
+        HttpReply got = await _silo.SendAsync("GET", "/v1/config/page");
         Assert.Equal("text/html", got.Headers["Content-Type"]);
         Assert.Equal("nosniff", got.Headers["X-Content-Type-Options"]);
         Assert.Contains("sandbox", got.Headers["Content-Security-Policy"], StringComparison.Ordinal);
@@ -172,7 +172,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         PutConfig put = new() { Key = "k", ContentType = "текст, не тип" };
         await client.AskAsync(new ClientFrame { CorrelationId = 1, Command = new Command { PutConfig = put } });
-        HttpAnswer got = await _silo.SendAsync("GET", "/v1/config/k");
+        HttpReply got = await _silo.SendAsync("GET", "/v1/config/k");
         Assert.Equal(HttpStatusCode.OK, got.Status);
         Assert.Equal("application/octet-stream", got.Headers["Content-Type"]);
     }
@@ -181,7 +181,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     public async Task A_value_can_be_empty_or_exactly_at_the_size_limit_but_not_larger()
     {
         Assert.Equal(HttpStatusCode.OK, (await PutAsync("/v1/config/empty", [], null)).Status);
-        HttpAnswer empty = await _silo.SendAsync("GET", "/v1/config/empty");
+        HttpReply empty = await _silo.SendAsync("GET", "/v1/config/empty");
         Assert.Equal("application/octet-stream", empty.Headers["Content-Type"]);
         Assert.Empty(empty.Body);
 
@@ -198,12 +198,12 @@ public sealed class HttpResourceTests : IAsyncLifetime
     [Fact]
     public async Task A_chunked_body_is_rejected_when_it_exceeds_the_limit()
     {
-        HttpAnswer answer = await _silo.SendAsync("PUT", "/v1/config/k", null, request =>
+        HttpReply response = await _silo.SendAsync("PUT", "/v1/config/k", null, request =>
         {
             request.Content = new StreamContent(new MemoryStream(new byte[Limits.ValueBytesMax + 1]));
             request.Headers.TransferEncodingChunked = true;
         });
-        answer.AssertProblem(ErrorCode.ValueTooLarge);
+        response.AssertProblem(ErrorCode.ValueTooLarge);
         Assert.Empty(_silo.Group.Proposed);
     }
 
@@ -214,7 +214,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         await PutAsync("/v1/config/a/2", [0xff, 0xfe], null);
         await PutAsync("/v1/config/b", [], null);
 
-        HttpAnswer listed = await _silo.SendAsync("GET", "/v1/config?prefix=a%2F&limit=2");
+        HttpReply listed = await _silo.SendAsync("GET", "/v1/config?prefix=a%2F&limit=2");
 
         JsonElement[] entries = [.. listed.Json.GetProperty("entries").EnumerateArray()];
         Assert.Equal(["a/1", "a/2"], entries.Select(e => e.GetProperty("key").GetString()));
@@ -222,7 +222,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
         Assert.Equal("//4=", entries[1].GetProperty("valueBase64").GetString());
         Assert.True(listed.Json.GetProperty("more").GetBoolean());
 
-        HttpAnswer keys = await _silo.SendAsync("GET", "/v1/config?after=a%2F1&values=false");
+        HttpReply keys = await _silo.SendAsync("GET", "/v1/config?after=a%2F1&values=false");
         entries = [.. keys.Json.GetProperty("entries").EnumerateArray()];
         Assert.Equal(["a/2", "b"], entries.Select(e => e.GetProperty("key").GetString()));
         Assert.All(entries, e => Assert.False(e.TryGetProperty("value", out _) || e.TryGetProperty("valueBase64", out _)));
@@ -232,7 +232,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     [Fact]
     public async Task The_status_and_health_endpoints_report_the_state_of_the_peers()
     {
-        HttpAnswer status = await _silo.SendAsync("GET", "/v1/status");
+        HttpReply status = await _silo.SendAsync("GET", "/v1/status");
         JsonElement group = status.Json.GetProperty("groups")[0];
         Assert.Equal(2, group.GetProperty("leader").GetInt64());
         Assert.Equal("no disk", group.GetProperty("peers")[1].GetProperty("detail").GetString());
@@ -244,7 +244,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
 
         // The silo must not report ready until its own peers have started, so that a rolling update waits for them.
         (_silo.Group.Ready, _silo.Group.HasTakenPart) = (true, () => false);
-        HttpAnswer starting = await _silo.SendAsync("GET", "/health/ready");
+        HttpReply starting = await _silo.SendAsync("GET", "/health/ready");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "Starting"), (starting.Status, starting.Code));
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendAsync("GET", "/health/live")).Status);
     }
@@ -266,12 +266,12 @@ public sealed class HttpResourceTests : IAsyncLifetime
     public async Task HEAD_returns_the_headers_of_GET_without_a_body()
     {
         await PutAsync("/v1/config/k", "value"u8.ToArray(), "text/plain");
-        HttpAnswer head = await _silo.SendAsync("HEAD", "/v1/config/k");
+        HttpReply head = await _silo.SendAsync("HEAD", "/v1/config/k");
         Assert.Equal("5", head.Headers["Content-Length"]);
         Assert.Empty(head.Body);
     }
 
-    private Task<HttpAnswer> PutAsync(string path, byte[] value, string? contentType) =>
+    private Task<HttpReply> PutAsync(string path, byte[] value, string? contentType) =>
         _silo.SendAsync("PUT", path, null, request =>
         {
             request.Content = new ByteArrayContent(value);

@@ -72,16 +72,16 @@ public sealed class HttpSnapshotTests : IAsyncLifetime
     public async Task A_rejected_snapshot_request_returns_its_error_code(ErrorCode code, int status)
     {
         _silo.Group.Saving = () => new SavedGroup(code, "Not now.", null);
-        HttpAnswer answer = await _silo.SendAsync("GET", Path);
-        Assert.Equal(status, (int)answer.Status);
-        Assert.Equal(code.ToString(), answer.Json.GetProperty("code").GetString());
+        HttpReply response = await _silo.SendAsync("GET", Path);
+        Assert.Equal(status, (int)response.Status);
+        Assert.Equal(code.ToString(), response.Json.GetProperty("code").GetString());
     }
 
     [Fact]
     public async Task A_non_numeric_group_is_rejected()
     {
-        HttpAnswer answer = await _silo.SendAsync("GET", "/v1/groups/a/snapshot");
-        Assert.Equal("InvalidRequest", answer.Json.GetProperty("code").GetString());
+        HttpReply response = await _silo.SendAsync("GET", "/v1/groups/a/snapshot");
+        Assert.Equal("InvalidRequest", response.Json.GetProperty("code").GetString());
         Assert.Empty(_silo.Group.Saved);
     }
 }

@@ -42,7 +42,8 @@ public sealed class HttpWatchTests : IAsyncLifetime
         Assert.Equal("6", reader.Response.Headers.GetValues("X-Coordinator-Revision").Single());
         Assert.Equal(new StreamEvent("progress", "6", """{"revision":6}"""), await reader.NextAsync());
         Assert.Equal(
-            new StreamEvent("change", "7", """{"revision":7,"events":[{"key":"a","deleted":false,"contentType":"text/plain","version":1,"createRevision":7,"modifyRevision":7,"value":"new\nline","previous":{"contentType":"text/plain","version":1,"createRevision":3,"modifyRevision":3,"value":"old"}},{"key":"b","deleted":true,"previous":null}]}"""),
+            new StreamEvent("change", "7",
+                """{"revision":7,"events":[{"key":"a","deleted":false,"contentType":"text/plain","version":1,"createRevision":7,"modifyRevision":7,"value":"new\nline","previous":{"contentType":"text/plain","version":1,"createRevision":3,"modifyRevision":3,"value":"old"}},{"key":"b","deleted":true,"previous":null}]}"""),
             await reader.NextAsync());
         Assert.Equal("8", (await reader.NextAsync())!.Id);
         Assert.Equal(new StreamEvent("progress", "11", """{"revision":11}"""), await reader.NextAsync());
@@ -156,9 +157,9 @@ public sealed class HttpWatchTests : IAsyncLifetime
     public async Task An_error_before_the_first_watch_event_is_returned_as_a_normal_error_response(ErrorCode code, int status)
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [new WatchPage { Error = code }] };
-        HttpAnswer answer = await _silo.SendAsync("GET", Path);
-        answer.AssertProblem(code);
-        Assert.Equal(status, (int)answer.Status);
+        HttpReply response = await _silo.SendAsync("GET", Path);
+        response.AssertProblem(code);
+        Assert.Equal(status, (int)response.Status);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
     }
 
@@ -168,9 +169,9 @@ public sealed class HttpWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         foreach (string path in new[] { Path, "/v1/elections/e?observe=true" })
         {
-            HttpAnswer answer = await _silo.SendAsync("HEAD", path);
-            Assert.Equal((HttpStatusCode.OK, "text/event-stream"), (answer.Status, answer.Headers["Content-Type"]));
-            Assert.Empty(answer.Body);
+            HttpReply response = await _silo.SendAsync("HEAD", path);
+            Assert.Equal((HttpStatusCode.OK, "text/event-stream"), (response.Status, response.Headers["Content-Type"]));
+            Assert.Empty(response.Body);
         }
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
     }
@@ -235,10 +236,10 @@ public sealed class HttpWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         foreach (string path in new[] { Path, "/v1/elections/e?observe=true" })
         {
-            HttpAnswer answer = await _silo.SendRawAsync(
+            HttpReply response = await _silo.SendRawAsync(
                 $"GET {path} HTTP/1.1\r\nHost: 127.0.0.1:{_silo.Address.Port}\r\nConnection: close\r\n{header}: {value}\r\n\r\n");
-            answer.AssertProblem(ErrorCode.InvalidRequest);
-            Assert.Contains(header, answer.Text, StringComparison.Ordinal);
+            response.AssertProblem(ErrorCode.InvalidRequest);
+            Assert.Contains(header, response.Text, StringComparison.Ordinal);
         }
         Assert.Equal(0, watches.Opened);
     }
@@ -294,10 +295,10 @@ public sealed class HttpWatchTests : IAsyncLifetime
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 2);
         // Poll until a new stream is accepted, because the closed stream counts against the limit for a moment after
         // its watch ends.
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
-        HttpAnswer head;
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
+        HttpReply head;
         while ((head = await _silo.SendAsync("HEAD", Path)).Status == HttpStatusCode.TooManyRequests)
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
         Assert.Equal(HttpStatusCode.OK, head.Status);
         foreach (EventReader reader in readers)
             reader.Dispose();

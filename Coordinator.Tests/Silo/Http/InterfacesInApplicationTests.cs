@@ -59,11 +59,13 @@ public sealed class InterfacesInApplicationTests
     [InlineData(true, " ", true)]
     [InlineData(true, OperatorToken, false)]
     [InlineData(false, null, false)]
-    public async Task An_application_without_an_operator_token_is_warned_that_all_its_users_can_administer(bool requiresAuthentication, string? token, bool isWarned)
+    public async Task An_application_without_an_operator_token_is_warned_that_all_its_users_can_administer(
+        bool requiresAuthentication, string? token, bool isWarned)
     {
         ConcurrentDictionary<int, int> events = new();
         using EventLog log = new(events);
-        await using WebApplication app = await StartAsync(options => (options.RequireAuthentication, options.OperatorToken) = (requiresAuthentication, token), log);
+        await using WebApplication app =
+            await StartAsync(options => (options.RequireAuthentication, options.OperatorToken) = (requiresAuthentication, token), log);
         Assert.Equal(isWarned, events.ContainsKey(1113));
     }
 
@@ -138,7 +140,7 @@ public sealed class InterfacesInApplicationTests
             request.Headers.TryAddWithoutValidation("Authorization", $"Bearer {token}");
         if (user is not null)
             request.Headers.Add(UserHeader, user);
-        using HttpResponseMessage answer = await client.SendAsync(request);
-        return answer.StatusCode;
+        using HttpResponseMessage response = await client.SendAsync(request);
+        return response.StatusCode;
     }
 }

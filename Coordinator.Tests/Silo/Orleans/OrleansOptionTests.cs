@@ -36,9 +36,9 @@ public sealed class OrleansOptionTests
     [InlineData("Coordinator:Cluster:SiloId", "silo1", "Coordinator:Host is Orleans")]
     public void An_invalid_Orleans_host_option_is_rejected_with_a_message_that_identifies_it(string name, string value, string named)
     {
-        StartupException refused = Assert.Throws<StartupException>(() => Read(
+        StartupException rejected = Assert.Throws<StartupException>(() => Read(
             ("ConnectionStrings:Coordinator", Database), ("Coordinator:Host", "Orleans"), ("Coordinator:Join", "data"), (name, value)));
-        Assert.Contains(named, refused.Message, StringComparison.Ordinal);
+        Assert.Contains(named, rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class OrleansOptionTests
     {
         string folder = Path.Combine(Path.GetTempPath(), $"coordinator-{Guid.NewGuid():N}");
         CoordinatorOptions options = Read(("Coordinator:DataFolder", folder), ("Coordinator:Orleans:Endpoint", "10.0.0.1"));
-        await FoundingCheck.CheckAsync(options);
+        await BootstrapCheck.CheckAsync(options);
         Assert.Contains("10.0.0.1", options.OpenPortWarning, StringComparison.Ordinal);
         Assert.Null(Read(("Coordinator:Orleans:Endpoint", "127.0.0.1")).OpenPortWarning);
         Assert.Contains("10.0.0.1", Assert.Single(
@@ -104,9 +104,9 @@ public sealed class OrleansOptionTests
     [Fact]
     public void The_join_option_is_rejected_for_the_embedded_host()
     {
-        StartupException refused = Assert.Throws<StartupException>(
+        StartupException rejected = Assert.Throws<StartupException>(
             () => Read(("Coordinator:Host", "Embedded"), ("Coordinator:Join", "data")));
-        Assert.Contains("--join", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("--join", rejected.Message, StringComparison.Ordinal);
     }
 
     private static CoordinatorOptions Read(params (string Name, string Value)[] settings) => OptionsReader.Read(

@@ -13,7 +13,7 @@ namespace Coordinator.Tests.Silo;
 /// <summary>Tests many clients that watch the same key, which the silo serves from one shared watch.</summary>
 public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedGroup>
 {
-    private const int Many = 3 * SharedWatches.WatchersMin;
+    private const int Many = 3 * SharedWatches.MinWatchers;
 
     /// <summary>
     /// The smaller buffer holds only a few batches of events, so most watchers repeatedly fall behind the shared watch
@@ -28,7 +28,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         string key = $"shared/{roomBytes}";
         await using HttpTestSilo silo = await served.ServeAsync(options => options.WatchBytesMax = roomBytes);
         await using CoordinatorClient one = ClientOf(silo), other = ClientOf(silo);
-        using CancellationTokenSource patience = new(ServedGroup.Patience);
+        using CancellationTokenSource timeout = new(ServedGroup.WaitTimeout);
         List<Task> watchers = [];
         for (int version = 1; version <= Writes; version++)
         {
@@ -45,9 +45,9 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
 
         async Task WatchAsync(CoordinatorClient client, long fromRevision, int firstVersion, int count)
         {
-            List<ConfigUpdate> told = await client.Configuration.WatchAsync(key, new WatchOptions { FromRevision = fromRevision })
-                .Take(count).ToListAsync(patience.Token);
-            Assert.Equal(Enumerable.Range(firstVersion, count), told.Select(update => (int)Assert.Single(update.Changes).Entry!.Version));
+            List<ConfigUpdate> reported = await client.Configuration.WatchAsync(key, new WatchOptions { FromRevision = fromRevision })
+                .Take(count).ToListAsync(timeout.Token);
+            Assert.Equal(Enumerable.Range(firstVersion, count), reported.Select(update => (int)Assert.Single(update.Changes).Entry!.Version));
         }
     }
 
@@ -64,7 +64,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         Assert.Equal(3, audience.Asked.Count);
 
         await audience.Abandoned.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(following).WaitAsync(ServedGroup.Patience));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(following).WaitAsync(ServedGroup.WaitTimeout));
         Assert.All(audience.Asked, asked => Assert.True(asked.Abandoned.IsCancellationRequested));
     }
 
@@ -90,10 +90,11 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
         foreach (WatchPage page in owed.Prepend(ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7))))
             Assert.Single(audience.Asked).Pages.TryWrite(page);
 
-        Assert.All(await Task.WhenAll(following).WaitAsync(ServedGroup.Patience), left =>
+        Assert.All(await Task.WhenAll(following).WaitAsync(ServedGroup.WaitTimeout), left =>
         {
             Assert.Equal(8, left.Next.Config.FromRevision);
-            Assert.Equal(owed.Select(page => (page.Error, page.NextRevision, page.Continues)), left.Owed.Select(page => (page.Error, page.NextRevision, page.Continues)));
+            Assert.Equal(owed.Select(page => (page.Error, page.NextRevision, page.Continues)),
+                left.Owed.Select(page => (page.Error, page.NextRevision, page.Continues)));
         });
     }
 

@@ -100,18 +100,18 @@ public sealed class WireBadInputTests : IAsyncLifetime
         long id = 0;
         foreach (Command command in BadCommands.Append(new Command()))
         {
-            CommandAnswer answer = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Command = command })).Command;
-            AssertNamed(answer.Result.Error, answer.Message, command);
+            CommandAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Command = command })).Command;
+            AssertNamed(response.Result.Error, response.Message, command);
         }
         foreach (Query query in BadQueries.Append(new Query()).Append(new Query { SeenIndex = -1, GetSession = new GetSession { SessionId = 7 } }))
         {
-            QueryAnswer answer = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Query = query })).Query;
-            AssertNamed(answer.Error, answer.Message, query);
+            QueryAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Query = query })).Query;
+            AssertNamed(response.Error, response.Message, query);
         }
         foreach (ClusterRequest request in BadClusterRequests.Append(new ClusterRequest()))
         {
-            ClusterAnswer answer = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Cluster = request })).Cluster;
-            AssertNamed(answer.Error, answer.Message, request);
+            ClusterAnswer response = (await client.AskAsync(new ClientFrame { CorrelationId = ++id, Cluster = request })).Cluster;
+            AssertNamed(response.Error, response.Message, request);
         }
         Assert.Equal(0, _silo.Group.Reached);
 
@@ -125,9 +125,9 @@ public sealed class WireBadInputTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         ClusterRequest remove = new() { RemovePeer = new RemovePeer { PeerId = 4 } };
 
-        ServerFrame answer = await client.AskAsync(new ClientFrame { CorrelationId = 3, Cluster = remove });
+        ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 3, Cluster = remove });
 
-        Assert.Equal((3L, ErrorCode.Ok, 2L), (answer.CorrelationId, answer.Cluster.Error, answer.Cluster.Group.LeaderPeerId));
+        Assert.Equal((3L, ErrorCode.Ok, 2L), (response.CorrelationId, response.Cluster.Error, response.Cluster.Group.LeaderPeerId));
         Assert.Equal([remove], _silo.Group.Administered);
     }
 

@@ -12,7 +12,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     /// How long a stopping silo waits for responses that are in progress. Tests extend this time, because responses can
     /// take longer on a busy machine.
     /// </summary>
-    internal static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
+    internal static readonly TimeSpan ResponseGrace = TimeSpan.FromMilliseconds(500);
 
     private HttpTestSilo _silo = null!;
 
@@ -73,11 +73,11 @@ public sealed class WireConnectionTests : IAsyncLifetime
         long holder = await CreateSessionAsync(client, 1), waiter = await CreateSessionAsync(client, 2);
         await client.AskAsync(Acquire(3, holder, 0));
         await client.SendAsync(Acquire(4, waiter, -1));
-        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
         await client.SendAsync(new ClientFrame { CorrelationId = 4, Abandon = new Abandon() });
 
-        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
         ServerFrame next = await client.AskAsync(Get(5));
         Assert.Equal(5, next.CorrelationId);
         Assert.Equal(4, (await client.AskAsync(Get(4))).CorrelationId);
@@ -97,14 +97,14 @@ public sealed class WireConnectionTests : IAsyncLifetime
         Assert.Equal(1, _silo.Group.Watchers);
         await client.AskAsync(Acquire(4, holder, 0));
         await client.SendAsync(Acquire(5, waiter, -1));
-        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Waiting.WaitAsync(HttpTestSilo.WaitTimeout));
 
         if (closes)
             await client.Socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None);
         else
             client.Socket.Abort();
 
-        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.Patience));
+        Assert.True(await _silo.Group.Abandoned.WaitAsync(HttpTestSilo.WaitTimeout));
         await WaitUntilAsync(() => _silo.Group.Watchers == 0);
         client.Dispose();
     }
@@ -129,7 +129,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_sends_goodbye_completes_pending_requests_and_closes()
     {
-        PatientTime time = new(AnswerGrace);
+        PatientTime time = new(ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         TaskCompletionSource<CommandAnswer> gate = new(TaskCreationOptions.RunContinuationsAsynchronously);
         silo.Group.Executing = (_, _) => gate.Task;
@@ -152,10 +152,10 @@ public sealed class WireConnectionTests : IAsyncLifetime
     [Fact]
     public async Task A_plain_HTTP_request_to_the_WebSocket_path_gets_Upgrade_Required()
     {
-        HttpAnswer answer = await _silo.SendAsync("GET", "/v1/connect");
-        Assert.Equal(HttpStatusCode.UpgradeRequired, answer.Status);
-        Assert.Equal("InvalidRequest", answer.Code);
-        Assert.Equal(("websocket", "upgrade, close"), (answer.Headers["Upgrade"], answer.Headers["Connection"]));
+        HttpReply response = await _silo.SendAsync("GET", "/v1/connect");
+        Assert.Equal(HttpStatusCode.UpgradeRequired, response.Status);
+        Assert.Equal("InvalidRequest", response.Code);
+        Assert.Equal(("websocket", "upgrade, close"), (response.Headers["Upgrade"], response.Headers["Connection"]));
     }
 
     [Fact]
@@ -181,9 +181,9 @@ public sealed class WireConnectionTests : IAsyncLifetime
         ];
         foreach ((Command command, ErrorCode code) in bad)
         {
-            ServerFrame answer = await client.AskAsync(new ClientFrame { CorrelationId = 1, Command = command });
-            Assert.Equal((code, command.OperationCase), (answer.Command.Result.Error, command.OperationCase));
-            Assert.NotEmpty(answer.Command.Message);
+            ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 1, Command = command });
+            Assert.Equal((code, command.OperationCase), (response.Command.Result.Error, command.OperationCase));
+            Assert.NotEmpty(response.Command.Message);
         }
         Assert.Equal(ErrorCode.InvalidRequest,
             (await client.AskAsync(new ClientFrame { CorrelationId = 1, Query = new Query() })).Query.Error);
@@ -228,21 +228,21 @@ public sealed class WireConnectionTests : IAsyncLifetime
     internal static async Task<long> CreateSessionAsync(WireTestClient client, long correlationId)
     {
         CreateSession create = new() { TtlUs = 10_000_000, Nonce = ByteString.CopyFrom(new byte[16]) };
-        ServerFrame answer = await client.AskAsync(
+        ServerFrame response = await client.AskAsync(
             new ClientFrame { CorrelationId = correlationId, Command = new Command { CreateSession = create } });
-        return answer.Command.Result.SessionId;
+        return response.Command.Result.SessionId;
     }
 
     internal static async Task EndGraceAsync(PatientTime time)
     {
-        await WaitUntilAsync(() => time.Asked.Contains(AnswerGrace));
+        await WaitUntilAsync(() => time.Asked.Contains(ResponseGrace));
         time.EndLimits();
     }
 
     internal static async Task WaitUntilAsync(Func<bool> condition)
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (!condition())
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
     }
 }

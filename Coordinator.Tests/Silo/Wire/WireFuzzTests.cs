@@ -25,7 +25,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
     {
         output.WriteLine($"seed {seed}");
         Random random = new(seed);
-        int refused = 0, answered = 0;
+        int rejected = 0, responded = 0;
         WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 1000; i++)
         {
@@ -35,18 +35,18 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
             await SendMarkerAsync(client, marker);
             if (await EndsByNameAsync(client, marker))
             {
-                refused++;
+                rejected++;
                 client.Dispose();
                 client = await _silo.ConnectAsync();
             }
             else
             {
-                answered++;
+                responded++;
             }
         }
         client.Dispose();
-        output.WriteLine($"{answered} messages accepted, {refused} rejected");
-        Assert.True(answered > 100 && refused > 100, $"{answered} accepted, {refused} rejected: the corruption does not exercise both outcomes");
+        output.WriteLine($"{responded} messages accepted, {rejected} rejected");
+        Assert.True(responded > 100 && rejected > 100, $"{responded} accepted, {rejected} rejected: the corruption does not exercise both outcomes");
     }
 
     private static async Task SendMarkerAsync(WireTestClient client, long marker)

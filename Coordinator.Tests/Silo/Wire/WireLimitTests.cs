@@ -36,7 +36,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         Assert.NotEmpty(why);
         using WireTestClient client = new(await _silo.OpenSocketAsync());
         await client.SendAsync(frame);
-        await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
     }
 
     [Fact]
@@ -64,11 +64,11 @@ public sealed class WireLimitTests : IAsyncLifetime
             { 0x82, (byte)(0x80 | (hello.Length + FrameLimits.HeaderBytes)), 0, 0, 0, 0, (byte)hello.Length, 0, 0, 0 });
         await stream.WriteAsync(hello);
 
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         using MemoryStream received = new();
         try
         {
-            await stream.CopyToAsync(received, patience.Token);
+            await stream.CopyToAsync(received, timeout.Token);
         }
         catch (IOException)
         {
@@ -94,7 +94,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         using WireTestClient other = await _silo.ConnectAsync();
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(frames);
-        await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
         Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
     }
 
@@ -108,7 +108,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         };
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(WireConnectionTests.Put(5, [1]), WireConnectionTests.Put(5, [2]));
-        ServerFrame failure = await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        ServerFrame failure = await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
         Assert.Equal(5, failure.CorrelationId);
     }
 
@@ -117,7 +117,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendMessageAsync("hello"u8.ToArray(), WebSocketMessageType.Text);
-        await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
     }
 
     [Fact]
@@ -129,7 +129,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         Assert.Equal([1, 2], new[] { (await client.ReceiveAsync())!.CorrelationId, (await client.ReceiveAsync())!.CorrelationId }.Order());
 
         await client.SendMessageAsync(new byte[Limits.MessageBytesMax + 1]);
-        await client.AssertRefusedAsync(ErrorCode.RequestTooLarge, WebSocketCloseStatus.MessageTooBig);
+        await client.AssertRejectedAsync(ErrorCode.RequestTooLarge, WebSocketCloseStatus.MessageTooBig);
     }
 
     [Fact]
@@ -139,7 +139,7 @@ public sealed class WireLimitTests : IAsyncLifetime
         ByteString piece = ByteString.CopyFrom(new byte[FrameLimits.FragmentDataBytesMax]);
         for (int sent = 0; sent <= Limits.RequestBytesMax; sent += piece.Length)
             await client.SendAsync(new ClientFrame { Fragment = new Fragment { Id = 1, Data = piece } });
-        await client.AssertRefusedAsync(ErrorCode.RequestTooLarge, WebSocketCloseStatus.MessageTooBig);
+        await client.AssertRejectedAsync(ErrorCode.RequestTooLarge, WebSocketCloseStatus.MessageTooBig);
     }
 
     [Fact]
@@ -151,8 +151,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         _silo.Group.Executing = (_, _) => gate.Task;
         await client.SendAsync([.. Enumerable.Range(2, 3).Select(i => WireConnectionTests.Put(i, [1]))]);
 
-        ServerFrame refused = await client.AskAsync(WireConnectionTests.Put(5, [1]));
-        Assert.Equal((5, ErrorCode.Overloaded), (refused.CorrelationId, refused.Command.Result.Error));
+        ServerFrame rejected = await client.AskAsync(WireConnectionTests.Put(5, [1]));
+        Assert.Equal((5, ErrorCode.Overloaded), (rejected.CorrelationId, rejected.Command.Result.Error));
         Assert.Equal(ErrorCode.Overloaded, (await client.AskAsync(WireConnectionTests.Get(6))).Query.Error);
         Assert.Equal(ErrorCode.Ok, (await client.AskAsync(WireConnectionTests.KeepAlive(7, session))).KeepAlive.Error);
         Assert.Equal(4, _silo.Group.Proposed.Count);
@@ -170,8 +170,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
         await client.AskAsync(WireConnectionTests.Acquire(2, session, 0));
         await client.SendAsync([.. Enumerable.Range(3, 3).Select(i => WireConnectionTests.Acquire(i, session, -1))]);
-        ServerFrame refused = await client.AskAsync(WireConnectionTests.Acquire(6, session, -1));
-        Assert.Equal((6, ErrorCode.Overloaded), (refused.CorrelationId, refused.Command.Result.Error));
+        ServerFrame rejected = await client.AskAsync(WireConnectionTests.Acquire(6, session, -1));
+        Assert.Equal((6, ErrorCode.Overloaded), (rejected.CorrelationId, rejected.Command.Result.Error));
 
         Assert.Equal(ErrorCode.Ok, (await client.AskAsync(WireConnectionTests.Put(7, [1]))).Command.Result.Error);
         Command[] returns =
@@ -251,10 +251,10 @@ public sealed class WireLimitTests : IAsyncLifetime
         await client.SendAsync([.. Enumerable.Range(10, 48).Select(i => WireConnectionTests.Get(i)), WireConnectionTests.KeepAlive(3, session)]);
         await WireConnectionTests.WaitUntilAsync(() => silo.Group.KeptAlive == 1);
 
-        HashSet<long> answered = [];
-        while (answered.Count < 49)
-            answered.Add((await client.ReceiveAsync())!.CorrelationId);
-        Assert.Equal([3L, .. Enumerable.Range(10, 48)], answered.Order());
+        HashSet<long> responded = [];
+        while (responded.Count < 49)
+            responded.Add((await client.ReceiveAsync())!.CorrelationId);
+        Assert.Equal([3L, .. Enumerable.Range(10, 48)], responded.Order());
         // Each read whose response did not fit in the outgoing buffer was executed at most once more.
         Assert.InRange(silo.Group.Asked.Count, 49, 2 * 48);
     }
@@ -265,8 +265,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         LockInfo huge = new() { Name = "s", Holders = { Enumerable.Repeat(new LockHolder { Label = new string('l', 1000) }, 9000) } };
         _silo.Group.Querying = query => Task.FromResult(query.GetLock is null ? new QueryAnswer() : new QueryAnswer { Locks = { huge } });
         using WireTestClient client = await _silo.ConnectAsync();
-        ServerFrame refused = await client.AskAsync(new ClientFrame { CorrelationId = 1, Query = new Query { GetLock = new GetLock { Name = "s" } } });
-        Assert.Equal(ErrorCode.AnswerTooLarge, refused.Query.Error);
+        ServerFrame rejected = await client.AskAsync(new ClientFrame { CorrelationId = 1, Query = new Query { GetLock = new GetLock { Name = "s" } } });
+        Assert.Equal(ErrorCode.AnswerTooLarge, rejected.Query.Error);
         Assert.Equal(2, (await client.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
@@ -278,7 +278,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         silo.Group.Executing = (_, _) => gate.Task;
         using WireTestClient client = await silo.ConnectAsync();
         Transaction reading = new() { Then = { new ConfigOperation { Get = new ReadKey { Key = "k" } } } };
-        await client.SendAsync([.. Enumerable.Range(10, 5).Select(i => new ClientFrame { CorrelationId = i, Command = new Command { Transaction = reading } })]);
+        await client.SendAsync(
+            [.. Enumerable.Range(10, 5).Select(i => new ClientFrame { CorrelationId = i, Command = new Command { Transaction = reading } })]);
         Assert.Equal(1, (await client.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         Assert.Equal(2, silo.Group.Proposed.Count);
 

@@ -26,7 +26,7 @@ public sealed class WireOutboxTests
 
         Assert.Equal(Enumerable.Range(2, 499).Select(i => (long)i), IdsOf(await socket.NextAsync()));
         socket.Finish();
-        await running.WaitAsync(HttpTestSilo.Patience);
+        await running.WaitAsync(HttpTestSilo.WaitTimeout);
         Assert.False(outbox.Overflowed);
     }
 
@@ -50,7 +50,7 @@ public sealed class WireOutboxTests
         outbox.Complete();
         for (int i = 0; i < 40; i++)
             socket.Finish();
-        await running.WaitAsync(HttpTestSilo.Patience);
+        await running.WaitAsync(HttpTestSilo.WaitTimeout);
     }
 
     private static List<long> IdsOf(byte[] message)
@@ -74,7 +74,7 @@ public sealed class WireOutboxTests
 
         public override string? SubProtocol => null;
 
-        public Task<byte[]> NextAsync() => _sent.Reader.ReadAsync().AsTask().WaitAsync(HttpTestSilo.Patience);
+        public Task<byte[]> NextAsync() => _sent.Reader.ReadAsync().AsTask().WaitAsync(HttpTestSilo.WaitTimeout);
 
         public void Finish() => _finished.Release();
 

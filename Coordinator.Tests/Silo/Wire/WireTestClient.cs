@@ -34,8 +34,8 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
 
     public async Task SendMessageAsync(ReadOnlyMemory<byte> message, WebSocketMessageType type = WebSocketMessageType.Binary)
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
-        await socket.SendAsync(message, type, endOfMessage: true, patience.Token);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
+        await socket.SendAsync(message, type, endOfMessage: true, timeout.Token);
     }
 
     public async Task<ServerFrame> AskAsync(ClientFrame frame)
@@ -48,14 +48,14 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
     /// <returns>The next frame, or <see langword="null"/> if the silo has closed the connection.</returns>
     public async Task<ServerFrame?> ReceiveAsync()
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (_received.Count == 0)
         {
             int count = 0;
             ValueWebSocketReceiveResult part;
             do
             {
-                part = await socket.ReceiveAsync(_buffer.AsMemory(count), patience.Token);
+                part = await socket.ReceiveAsync(_buffer.AsMemory(count), timeout.Token);
                 if (part.MessageType == WebSocketMessageType.Close)
                     return null;
                 count += part.Count;
@@ -69,7 +69,7 @@ internal sealed class WireTestClient(ClientWebSocket socket) : IDisposable
     }
 
     /// <summary>Asserts that the silo rejects the connection with one failure frame and then closes it.</summary>
-    public async Task<ServerFrame> AssertRefusedAsync(ErrorCode code, WebSocketCloseStatus status)
+    public async Task<ServerFrame> AssertRejectedAsync(ErrorCode code, WebSocketCloseStatus status)
     {
         ServerFrame? frame = await ReceiveAsync();
         while (frame is not null && frame.BodyCase != ServerFrame.BodyOneofCase.Failure)

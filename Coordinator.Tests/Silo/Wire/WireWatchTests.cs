@@ -78,9 +78,9 @@ public sealed class WireWatchTests : IAsyncLifetime
         await client.SendAsync(Config(1), Config(2), Config(3));
         await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 3);
 
-        ServerFrame refused = await client.AskAsync(Config(4));
-        Assert.Equal((4, ErrorCode.TooManyWatches), (refused.CorrelationId, refused.WatchPage.Error));
-        Assert.NotEmpty(refused.WatchPage.Message);
+        ServerFrame rejected = await client.AskAsync(Config(4));
+        Assert.Equal((4, ErrorCode.TooManyWatches), (rejected.CorrelationId, rejected.WatchPage.Error));
+        Assert.NotEmpty(rejected.WatchPage.Message);
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
 
         await client.SendAsync(Abandon(2), Config(6));
@@ -96,7 +96,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(5), WireConnectionTests.Get(5));
-        ServerFrame failure = await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        ServerFrame failure = await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
         Assert.Equal(5, failure.CorrelationId);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
     }
@@ -111,7 +111,11 @@ public sealed class WireWatchTests : IAsyncLifetime
         { "from before the first", new Watch { Config = new WatchConfig { Key = "k", FromRevision = -1 } }, ErrorCode.InvalidRequest },
         { "having seen less than nothing", new Watch { Config = new WatchConfig { Key = "k" }, SeenIndex = -1 }, ErrorCode.InvalidRequest },
         { "of an election without a name", new Watch { Election = new ObserveElection() }, ErrorCode.InvalidName },
-        { "with a negative token", new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } }, ErrorCode.InvalidRequest },
+        {
+            "with a negative token",
+            new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } },
+            ErrorCode.InvalidRequest,
+        },
         { "of no session", new Watch { Session = new ObserveSession() }, ErrorCode.InvalidRequest },
         { "of a negative session", new Watch { Session = new ObserveSession { SessionId = -1 } }, ErrorCode.InvalidRequest },
         { "with a negative notice", new Watch { Session = new ObserveSession { SessionId = 1, SeenNotice = -1 } }, ErrorCode.InvalidRequest },
@@ -123,9 +127,9 @@ public sealed class WireWatchTests : IAsyncLifetime
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
-        ServerFrame answer = await client.AskAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
-        Assert.True((answer.CorrelationId, answer.WatchPage.Error) == (1, code), $"{why}: {answer}");
-        Assert.NotEmpty(answer.WatchPage.Message);
+        ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
+        Assert.True((response.CorrelationId, response.WatchPage.Error) == (1, code), $"{why}: {response}");
+        Assert.NotEmpty(response.WatchPage.Message);
         Assert.Equal(1, (await client.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         Assert.Equal(0, watches.Opened);
     }
@@ -137,7 +141,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(correlationId));
-        await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
     }
 
     [Fact]
@@ -245,7 +249,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_sends_goodbye_ends_its_watches_and_accepts_no_new_ones()
     {
-        PatientTime time = new(WireConnectionTests.AnswerGrace);
+        PatientTime time = new(WireConnectionTests.ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         ScriptedWatches watches = new(silo.Group);
         using WireTestClient client = await silo.ConnectAsync();

@@ -12,7 +12,7 @@ internal sealed partial class ModelStorage
         {
             case ScriptStep.Writes writes:
                 return Settle(Begin(writes.Sending, StorageFaults.None));
-            case ScriptStep.WritesUnanswered { IsExecuted: var isExecuted } writes:
+            case ScriptStep.WritesPending { IsExecuted: var isExecuted } writes:
                 return Settle(Begin(writes.Sending, isExecuted
                     ? new StorageFaults { UnknownExecutedChance = 1 }
                     : new StorageFaults { UnknownNotExecutedChance = 1 }));
@@ -22,7 +22,7 @@ internal sealed partial class ModelStorage
             case ScriptStep.LateLands:
                 _events.RunUntil(_lateAtUs);
                 return StepResult.Done;
-            case ScriptStep.WritesRefused writes:
+            case ScriptStep.WritesRejected writes:
                 return Settle(Begin(writes.Sending, new StorageFaults { FailedChance = 1 }));
             case ScriptStep.WritesNonsense writes:
                 return Nonsense(writes.Sending);
@@ -52,7 +52,7 @@ internal sealed partial class ModelStorage
     {
         _database.Faults = faults;
         List<Pending<WriteOutcome>> pending =
-            [.. sending.Writes.Select(write => Begin<WriteOutcome>(answer => _database.Write(write, answer)))];
+            [.. sending.Writes.Select(write => Begin<WriteOutcome>(response => _database.Write(write, response)))];
         _events.RunUntil(_events.NowUs + thenUs);
         return pending;
     }

@@ -105,17 +105,17 @@ internal sealed partial class ModelStorage : IScriptedStorage
         {
             case ScriptStep.ReadsEpoch reads:
                 return ReadEpoch(reads.Key);
-            case ScriptStep.ReadsEpochUnanswered reads:
+            case ScriptStep.ReadsEpochPending reads:
                 _database.Faults = Lost(isExecuted: true);
                 return ReadEpoch(reads.Key);
             case ScriptStep.WritesChunk writes:
-                if (writes.UnansweredIsExecuted is { } isExecuted)
+                if (writes.PendingIsExecuted is { } isExecuted)
                     _database.Faults = Lost(isExecuted);
-                return new StepResult(Answer<long?>(answer => _database.WriteChunks(
-                    writes.Key, writes.Epoch, writes.Id, [Encoding.UTF8.GetBytes(writes.Data)], answer)) is not null ? "durable" : "not known to be durable");
+                return new StepResult(Response<long?>(response => _database.WriteChunks(
+                    writes.Key, writes.Epoch, writes.Id, [Encoding.UTF8.GetBytes(writes.Data)], response)) is not null ? "durable" : "not known to be durable");
             case ScriptStep.Takes takes:
                 return Settle(Begin(takes.Taking));
-            case ScriptStep.TakesUnanswered takes:
+            case ScriptStep.TakesPending takes:
                 _database.Faults = Lost(takes.IsExecuted);
                 return Settle(Begin(takes.Taking));
             case ScriptStep.TakesLocked takes:
@@ -134,15 +134,15 @@ internal sealed partial class ModelStorage : IScriptedStorage
 
     private StepResult ReadEpoch(PeerKey key)
     {
-        (bool isAvailable, long? epoch) = Answer<(bool, long?)>(answer => _database.ReadEpoch(key, answer));
+        (bool isAvailable, long? epoch) = Response<(bool, long?)>(response => _database.ReadEpoch(key, response));
         return new StepResult(isAvailable ? $"epoch {epoch}" : "unavailable");
     }
 
-    private Pending<ActivationAnswer> Begin(Taking taking) => Begin<ActivationAnswer>(answer =>
+    private Pending<ActivationResponse> Begin(Taking taking) => Begin<ActivationResponse>(response =>
     {
         if (taking.From is not { } from)
         {
-            _database.Activate(taking.Key, answer);
+            _database.Activate(taking.Key, response);
             return;
         }
         (int, PeerKey) doubted = (taking.Client, taking.Key);
@@ -153,42 +153,42 @@ internal sealed partial class ModelStorage : IScriptedStorage
         doubt.Marks.Add(mark);
         _database.Reactivate(taking.Key, from.Epoch, from.WriteSeq, mark, earlier, result =>
         {
-            if (result is not ActivationAnswer.Unavailable)
+            if (result is not ActivationResponse.Unavailable)
                 _inDoubt.Remove(doubted);
-            answer(result);
+            response(result);
         });
     });
 
-    private StepResult Settle(Pending<ActivationAnswer> pending) => Settle<ActivationAnswer>(pending) switch
+    private StepResult Settle(Pending<ActivationResponse> pending) => Settle<ActivationResponse>(pending) switch
     {
-        ActivationAnswer.Activated { Peer: var peer } => new StepResult(StorageWords.Of(peer)) { Loaded = peer },
-        ActivationAnswer.Missing => new StepResult("missing"),
-        ActivationAnswer.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
-        ActivationAnswer.WentBack => new StepResult("went back"),
+        ActivationResponse.Activated { Peer: var peer } => new StepResult(StorageWords.Of(peer)) { Loaded = peer },
+        ActivationResponse.Missing => new StepResult("missing"),
+        ActivationResponse.Superseded { Epoch: var epoch } => new StepResult($"superseded by {epoch}"),
+        ActivationResponse.WentBack => new StepResult("went back"),
         _ => new StepResult("unavailable"),
     };
 
     private static StorageFaults Lost(bool isExecuted) =>
-        new() { AnswerLostChance = 1, LostExecutedChance = isExecuted ? 1 : 0 };
+        new() { ResponseLostChance = 1, LostExecutedChance = isExecuted ? 1 : 0 };
 
-    private T Answer<T>(Action<Action<T>> ask) => Settle(Begin(ask));
+    private T Response<T>(Action<Action<T>> ask) => Settle(Begin(ask));
 
     private static Pending<T> Begin<T>(Action<Action<T>> ask)
     {
         var pending = new Pending<T>();
-        ask(pending.Answer);
+        ask(pending.Response);
         return pending;
     }
 
     private T Settle<T>(Pending<T> pending)
     {
-        _events.RunUntil(_events.NowUs + SettledUs, () => pending.IsAnswered);
-        return pending.IsAnswered ? pending.Value! : throw new InvalidOperationException("The model did not respond.");
+        _events.RunUntil(_events.NowUs + SettledUs, () => pending.IsCompleted);
+        return pending.IsCompleted ? pending.Value! : throw new InvalidOperationException("The model did not respond.");
     }
 
     private sealed class Pending<T>
     {
-        public bool IsAnswered { get; private set; }
+        public bool IsCompleted { get; private set; }
 
         public T? Value { get; private set; }
 
@@ -196,11 +196,11 @@ internal sealed partial class ModelStorage : IScriptedStorage
         /// Records only the first response, because one of the deliberately injected bugs makes the model respond
         /// twice.
         /// </summary>
-        public void Answer(T value)
+        public void Response(T value)
         {
-            if (IsAnswered)
+            if (IsCompleted)
                 return;
-            IsAnswered = true;
+            IsCompleted = true;
             Value = value;
         }
     }

@@ -13,8 +13,8 @@ internal sealed partial class PostgresStorage
                 return await OutcomesAsync([.. writes.Sending.Writes.Select(ClientOf(writes.Sending).Database.WriteAsync)]);
             case ScriptStep.Writes writes:
                 return await OutcomesAsync(await ClientOf(writes.Sending).SendAsync(writes.Sending, Held.Nothing));
-            case ScriptStep.WritesUnanswered writes:
-                return await BreakAsync(writes.Sending, writes.IsExecuted ? Held.Answers : Held.Requests);
+            case ScriptStep.WritesPending writes:
+                return await BreakAsync(writes.Sending, writes.IsExecuted ? Held.Responses : Held.Requests);
             case ScriptStep.WritesLate writes:
                 return await SendLateAsync(writes.Sending);
             case ScriptStep.LateLands:
@@ -22,8 +22,8 @@ internal sealed partial class PostgresStorage
                 _late.Forget();
                 _late = null;
                 return StepResult.Done;
-            case ScriptStep.WritesRefused writes:
-                return await RefuseAsync(writes.Sending);
+            case ScriptStep.WritesRejected writes:
+                return await RejectAsync(writes.Sending);
             case ScriptStep.WritesNonsense writes:
                 Assert.Throws<ArgumentException>(() => { _ = ClientOf(writes.Sending).Database.WriteAsync(writes.Sending.Writes[0]); });
                 return new StepResult("nonsense");
@@ -63,11 +63,11 @@ internal sealed partial class PostgresStorage
         return await OutcomesAsync(writes);
     }
 
-    private async Task<StepResult> RefuseAsync(Sending sending)
+    private async Task<StepResult> RejectAsync(Sending sending)
     {
         ScriptClient client = ClientOf(sending);
         await client.ReadyToWriteAsync();
-        await steered.RefuseWritesAsync();
+        await steered.RejectWritesAsync();
         StepResult result = await OutcomesAsync([.. sending.Writes.Select(client.Database.WriteAsync)]);
         await steered.AdmitWritesAsync();
         client.WriterWasLost();
@@ -125,24 +125,24 @@ internal sealed partial class PostgresStorage
         ScriptClient client = ClientOf(sending);
         await client.ReadyToWriteAsync();
         await steered.HoldCommitsAsync();
-        Func<Task> answered = client.Hold(Held.Answers);
+        Func<Task> responded = client.Hold(Held.Responses);
         Task<WriteOutcome> write = client.Database.WriteAsync(sending.Writes[0]);
-        Task answer = answered();
-        await UntilWaitsAsync(client, 0, answer);
+        Task response = responded();
+        await UntilWaitsAsync(client, 0, response);
         client.Abandon();
         StepResult outcome = await OutcomesAsync([write]);
         long waiting = await steered.WaitingAsync(client.Name);
-        Task<StepResult> taken = TakeBackAsync(client, taking);
+        Task<StepResult> taken = ReclaimAsync(client, taking);
         await UntilWaitsAsync(client, waiting, taken);
         await steered.ReleaseAsync();
         StepResult result = await taken;
         await ScriptClient.UntilAsync(async () => await steered.ActiveAsync(client.Name) == 0);
-        await answer;
+        await response;
         client.Forget();
         return outcome.And(result);
     }
 
-    private async Task<StepResult> TakeBackAsync(ScriptClient client, Taking taking)
+    private async Task<StepResult> ReclaimAsync(ScriptClient client, Taking taking)
     {
         await client.ReadyToTakeAsync();
         return Result(await TakeAsync(taking));

@@ -121,9 +121,9 @@ internal sealed partial class PostgresStorage(
         switch (step)
         {
             case ScriptStep.ReadsEpoch reads:
-                return Epoch(await ReadEpochAsync(clients[reads.Client], reads.Key, isAnswered: true));
-            case ScriptStep.ReadsEpochUnanswered reads:
-                return Epoch(await ReadEpochAsync(clients[reads.Client], reads.Key, isAnswered: false));
+                return Epoch(await ReadEpochAsync(clients[reads.Client], reads.Key, isCompleted: true));
+            case ScriptStep.ReadsEpochPending reads:
+                return Epoch(await ReadEpochAsync(clients[reads.Client], reads.Key, isCompleted: false));
             case ScriptStep.WritesChunk writes:
                 return await WriteChunkAsync(clients[writes.Client], writes);
             case ScriptStep.DeletesGarbage deletes:
@@ -133,9 +133,9 @@ internal sealed partial class PostgresStorage(
             case ScriptStep.Takes takes:
                 await ReadyToTakeAsync(clients[takes.Taking.Client]);
                 return Result(await TakeAsync(takes.Taking));
-            case ScriptStep.TakesUnanswered takes:
+            case ScriptStep.TakesPending takes:
                 await ReadyToTakeAsync(clients[takes.Taking.Client]);
-                return Result(await clients[takes.Taking.Client].UnansweredAsync(takes.IsExecuted, () => TakeAsync(takes.Taking)));
+                return Result(await clients[takes.Taking.Client].PendingAsync(takes.IsExecuted, () => TakeAsync(takes.Taking)));
             case ScriptStep.TakesLocked takes:
                 return await TakeLockedAsync(takes.Taking);
             default:
@@ -143,13 +143,13 @@ internal sealed partial class PostgresStorage(
         }
     }
 
-    private async Task<(bool IsAvailable, long? Epoch)> ReadEpochAsync(ScriptClient client, PeerKey key, bool isAnswered)
+    private async Task<(bool IsAvailable, long? Epoch)> ReadEpochAsync(ScriptClient client, PeerKey key, bool isCompleted)
     {
         if (!_isDown)
             await client.ReadyToReadAsync();
-        EpochReading? reading = isAnswered
+        EpochReading? reading = isCompleted
             ? await client.Database.ReadEpochsAsync()
-            : await client.UnansweredAsync(isExecuted: true, client.Database.ReadEpochsAsync);
+            : await client.PendingAsync(isExecuted: true, client.Database.ReadEpochsAsync);
         return (reading is not null, reading?.EpochOf(key));
     }
 
@@ -158,8 +158,8 @@ internal sealed partial class PostgresStorage(
         await ReadyToTakeAsync(client);
         Task<bool> AskAsync() => client.Database.WriteSnapshotChunkAsync(
             step.Key, step.Epoch, step.Id, 0, Encoding.UTF8.GetBytes(step.Data), CancellationToken.None);
-        bool isDurable = step.UnansweredIsExecuted is { } isExecuted
-            ? await client.UnansweredAsync(isExecuted, AskAsync)
+        bool isDurable = step.PendingIsExecuted is { } isExecuted
+            ? await client.PendingAsync(isExecuted, AskAsync)
             : await AskAsync();
         return new StepResult(isDurable ? "durable" : "not known to be durable");
     }

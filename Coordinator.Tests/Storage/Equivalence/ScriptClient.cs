@@ -11,7 +11,7 @@ internal enum Held
 {
     Nothing,
     Requests,
-    Answers,
+    Responses,
 }
 
 /// <summary>
@@ -20,12 +20,12 @@ internal enum Held
 /// </summary>
 internal sealed class ScriptClient(string name, PeerDatabase database, PostgresProxy proxy)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
     private static readonly PeerKey Nobody = new(int.MaxValue, new PeerId(1));
 
     // The maximum number of idle connections that a script's client has. The pool hands them out in rotation, so this
     // many probes reach all of them.
-    private const int IdleMax = 3;
+    private const int MaxIdle = 3;
 
     private bool _writes;
     private bool _reads;
@@ -61,21 +61,21 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     public void WriterWasLost() => _writes = false;
 
     /// <summary>Makes a broken writer connection fail, so that the next write does not use it.</summary>
-    public Task DropWriterAsync() => WriteNobodyAsync();
+    public Task DropWriterAsync() => WriteToMissingPeerAsync();
 
     /// <summary>Delivers the requests that the proxy has delayed, and waits for PostgreSQL's response.</summary>
     public async Task LandAsync()
     {
-        long answered = proxy.AnsweredBytes;
+        long responded = proxy.CompletedBytes;
         proxy.Release();
-        await UntilAsync(() => proxy.AnsweredBytes > answered);
+        await UntilAsync(() => proxy.CompletedBytes > responded);
     }
 
     public async Task ReadyToWriteAsync()
     {
         while (!_writes)
         {
-            _writes = await WriteNobodyAsync() == WriteOutcome.Missing;
+            _writes = await WriteToMissingPeerAsync() == WriteOutcome.Missing;
         }
     }
 
@@ -93,22 +93,22 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     /// </summary>
     public async Task ReadyToTakeAsync()
     {
-        for (int answered = 0; answered < IdleMax;)
+        for (int responded = 0; responded < MaxIdle;)
         {
-            answered = await database.ActivateAsync(Nobody, name, CancellationToken.None) is ActivationResult.Missing
-                ? answered + 1
+            responded = await database.ActivateAsync(Nobody, name, CancellationToken.None) is ActivationResult.Missing
+                ? responded + 1
                 : 0;
         }
     }
 
     /// <summary>Sends a request over a connection that breaks before the request or its response arrives.</summary>
-    public async Task<T> UnansweredAsync<T>(bool isExecuted, Func<Task<T>> ask)
+    public async Task<T> PendingAsync<T>(bool isExecuted, Func<Task<T>> ask)
     {
-        Func<Task> arrived = Hold(isExecuted ? Held.Answers : Held.Requests);
-        Task<T> answer = ask();
+        Func<Task> arrived = Hold(isExecuted ? Held.Responses : Held.Requests);
+        Task<T> response = ask();
         await arrived();
         Break();
-        return await answer;
+        return await response;
     }
 
     /// <summary>Makes the proxy start delaying the given traffic.</summary>
@@ -120,9 +120,9 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         {
             proxy.HoldRequests();
         }
-        else if (held == Held.Answers)
+        else if (held == Held.Responses)
         {
-            proxy.HoldAnswers();
+            proxy.HoldResponses();
         }
 
         return arrives;
@@ -144,18 +144,18 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         }
 
         // Writes that arrive while a statement is in flight are batched into the next statement.
-        Func<Task> gathering = Hold(Held.Answers);
-        Task<WriteOutcome> first = WriteNobodyAsync();
+        Func<Task> gathering = Hold(Held.Responses);
+        Task<WriteOutcome> first = WriteToMissingPeerAsync();
         await gathering();
-        Func<Task> next = held == Held.Answers ? Arrival(held) : Hold(held);
+        Func<Task> next = held == Held.Responses ? Arrival(held) : Hold(held);
         Task<WriteOutcome>[] writes = [.. sending.Writes.Select(database.WriteAsync)];
         if (held == Held.Nothing)
         {
-            proxy.ReleaseAnswers();
+            proxy.ReleaseResponses();
         }
         else
         {
-            proxy.PassHeldAnswers();
+            proxy.PassHeldResponses();
         }
 
         await first;
@@ -166,11 +166,11 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     private Func<Task> Arrival(Held held)
     {
         long requested = proxy.RequestedBytes;
-        long answered = proxy.AnsweredBytes;
+        long responded = proxy.CompletedBytes;
         return held switch
         {
             Held.Requests => () => UntilAsync(() => proxy.RequestedBytes > requested),
-            Held.Answers => () => UntilAsync(() => proxy.AnsweredBytes > answered),
+            Held.Responses => () => UntilAsync(() => proxy.CompletedBytes > responded),
             _ => () => Task.CompletedTask,
         };
     }
@@ -181,13 +181,13 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
         long started = Stopwatch.GetTimestamp();
         while (!await condition())
         {
-            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"The condition was not met within {Patience}.");
+            Assert.True(Stopwatch.GetElapsedTime(started) < WaitTimeout, $"The condition was not met within {WaitTimeout}.");
             await Task.Delay(1);
         }
     }
 
     private static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
 
-    private Task<WriteOutcome> WriteNobodyAsync() => database.WriteAsync(
+    private Task<WriteOutcome> WriteToMissingPeerAsync() => database.WriteAsync(
         new PeerWrite { Key = Nobody, Epoch = 1, WriteSeq = 1, HardState = default });
 }

@@ -35,12 +35,12 @@ internal abstract record ScriptStep
     internal sealed record TakesLocked(Taking Taking) : ScriptStep;
 
     /// <summary>An activation whose connection breaks before the request or its response arrives.</summary>
-    internal sealed record TakesUnanswered(Taking Taking, bool IsExecuted) : ScriptStep;
+    internal sealed record TakesPending(Taking Taking, bool IsExecuted) : ScriptStep;
 
     internal sealed record Writes(Sending Sending) : ScriptStep;
 
     /// <summary>A write whose connection breaks before the statement or its response arrives.</summary>
-    internal sealed record WritesUnanswered(Sending Sending, bool IsExecuted) : ScriptStep;
+    internal sealed record WritesPending(Sending Sending, bool IsExecuted) : ScriptStep;
 
     /// <summary>
     /// A write that the client abandons while the statement is still in transit. A later <see cref="LateLands"/> step
@@ -51,7 +51,7 @@ internal abstract record ScriptStep
     internal sealed record LateLands : ScriptStep;
 
     /// <summary>A write that the server rejects with an error.</summary>
-    internal sealed record WritesRefused(Sending Sending) : ScriptStep;
+    internal sealed record WritesRejected(Sending Sending) : ScriptStep;
 
     /// <summary>An inconsistent write, which is never sent.</summary>
     internal sealed record WritesNonsense(Sending Sending) : ScriptStep;
@@ -76,14 +76,14 @@ internal abstract record ScriptStep
 
     internal sealed record ReadsEpoch(int Client, PeerKey Key) : ScriptStep;
 
-    internal sealed record ReadsEpochUnanswered(int Client, PeerKey Key) : ScriptStep;
+    internal sealed record ReadsEpochPending(int Client, PeerKey Key) : ScriptStep;
 
     /// <summary>Writes a snapshot chunk.</summary>
-    /// <param name="UnansweredIsExecuted">
+    /// <param name="PendingIsExecuted">
     /// Whether a write without a response was executed, or null if the response arrives.
     /// </param>
     internal sealed record WritesChunk(
-        int Client, PeerKey Key, long Epoch, long Id, string Data, bool? UnansweredIsExecuted) : ScriptStep;
+        int Client, PeerKey Key, long Epoch, long Id, string Data, bool? PendingIsExecuted) : ScriptStep;
 
     internal sealed record DeletesGarbage(int Client, PeerKey Key, SnapshotPointer Keep) : ScriptStep;
 

@@ -15,7 +15,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
 
     private readonly WriteDraws _draws = new(random);
     private readonly Dictionary<(int Client, PeerKey Key), SimulatedRow> _views = [];
-    private readonly Dictionary<(int Client, PeerKey Key), Taking> _unanswered = [];
+    private readonly Dictionary<(int Client, PeerKey Key), Taking> _pending = [];
     private PeerKey? _locked;
     private int? _late;
     private bool _hasBackup;
@@ -56,8 +56,8 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
             case ScriptStep.Takes { Taking: var taking }:
                 Learn(taking, result);
                 break;
-            case ScriptStep.TakesUnanswered { Taking: var taking }:
-                _unanswered[(taking.Client, taking.Key)] = taking;
+            case ScriptStep.TakesPending { Taking: var taking }:
+                _pending[(taking.Client, taking.Key)] = taking;
                 break;
             case ScriptStep.TakesLocked { Taking: var taking }:
                 Learn(taking, result);
@@ -86,7 +86,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
             case ScriptStep.WritesInDoubt { Taking: var taking }:
                 Learn(taking, result);
                 break;
-            case ScriptStep.WritesChunk { UnansweredIsExecuted: null } chunk when !IsDown:
+            case ScriptStep.WritesChunk { PendingIsExecuted: null } chunk when !IsDown:
                 if (_views.TryGetValue((chunk.Client, chunk.Key), out SimulatedRow? view))
                     view.Chunks[(chunk.Epoch, chunk.Id)] = Encoding.UTF8.GetBytes(chunk.Data);
                 break;
@@ -124,7 +124,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         {
             < 14 => _locked == key ? null : new ScriptStep.Takes(DrawTaking(client, key)),
             < 16 => isSteerable && _locked is null ? new ScriptStep.TakesLocked(DrawTaking(client, key)) : null,
-            < 20 => isSteerable ? new ScriptStep.TakesUnanswered(DrawTaking(client, key), random.Chance(0.6)) : null,
+            < 20 => isSteerable ? new ScriptStep.TakesPending(DrawTaking(client, key), random.Chance(0.6)) : null,
             < 46 => Send(client, key) is { } sending ? new ScriptStep.Writes(sending) : null,
             < 69 => isSteerable ? DrawSteered(x, client, key) : null,
             < 73 => new ScriptStep.ReadsEpoch(client, key),
@@ -139,15 +139,15 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
     private ScriptStep? DrawSteered(int x, int client, PeerKey key)
     {
         if (x == 46)
-            return new ScriptStep.ReadsEpochUnanswered(client, key);
+            return new ScriptStep.ReadsEpochPending(client, key);
         if (View(client, key) is not { } view)
             return null;
         return x switch
         {
             47 => new ScriptStep.WritesNonsense(new Sending(client, [_draws.Nonsense(view)])),
-            < 53 => new ScriptStep.WritesUnanswered(Send(client, key)!, random.Chance(0.6)),
+            < 53 => new ScriptStep.WritesPending(Send(client, key)!, random.Chance(0.6)),
             < 56 => _late is null ? new ScriptStep.WritesLate(Send(client, key)!) : null,
-            < 58 => new ScriptStep.WritesRefused(Send(client, key)!),
+            < 58 => new ScriptStep.WritesRejected(Send(client, key)!),
             < 61 => _late is null && _locked is null ? new ScriptStep.WritesKilled(One(client, key)!) : null,
             _ => DrawMeeting(client, key),
         };
@@ -191,7 +191,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
 
     private Taking DrawTaking(int client, PeerKey key)
     {
-        if (_unanswered.TryGetValue((client, key), out Taking? again) && random.Chance(0.8))
+        if (_pending.TryGetValue((client, key), out Taking? again) && random.Chance(0.8))
             return again;
         return View(client, key) is { } view && random.Chance(0.6)
             ? TakeBack(client, key, view)
@@ -206,10 +206,10 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
     {
         if (View(client, key) is not { } view)
             return null;
-        bool? unanswered = isSteerable && random.Chance(0.1) ? random.Chance(0.5) : null;
+        bool? pending = isSteerable && random.Chance(0.1) ? random.Chance(0.5) : null;
         long id = view.Chunks.Keys.Where(chunk => chunk.Epoch == view.Epoch).Select(chunk => chunk.Id).LastOrDefault()
             + (random.Chance(0.1) ? 0 : 1);
-        return new ScriptStep.WritesChunk(client, key, view.Epoch, Math.Max(1, id), _draws.Text(), unanswered);
+        return new ScriptStep.WritesChunk(client, key, view.Epoch, Math.Max(1, id), _draws.Text(), pending);
     }
 
     private Sending? One(int client, PeerKey key) =>
@@ -229,7 +229,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
     {
         if (IsDown)
             return;
-        _unanswered.Remove((taking.Client, taking.Key));
+        _pending.Remove((taking.Client, taking.Key));
         if (result.Loaded is not { } peer)
             return;
         var view = new SimulatedRow

@@ -46,7 +46,7 @@ internal sealed class SteeredServer(Func<Task<NpgsqlConnection>> connect) : IAsy
 
     public Task ReleaseAsync() => ExecuteAsync("SELECT pg_advisory_unlock_all()");
 
-    public Task RefuseWritesAsync() => ExecuteAsync("INSERT INTO steering.refusal DEFAULT VALUES");
+    public Task RejectWritesAsync() => ExecuteAsync("INSERT INTO steering.refusal DEFAULT VALUES");
 
     public Task AdmitWritesAsync() => ExecuteAsync("DELETE FROM steering.refusal");
 

@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Storage.Equivalence;
 /// </summary>
 internal static class StorageScript
 {
-    private const int StepsMax = 15;
+    private const int MaxSteps = 15;
 
     /// <summary>Runs the script.</summary>
     /// <returns>Null if the storages agree, otherwise the script up to the first difference and both results.</returns>
@@ -13,14 +13,14 @@ internal static class StorageScript
         ScriptWriter script, IScriptedStorage model, IScriptedStorage real, Action<ScriptStep> ran)
     {
         var log = new List<string>();
-        foreach (ScriptStep step in Enumerable.Range(0, StepsMax).Select(_ => script.Next()).Concat(script.End()))
+        foreach (ScriptStep step in Enumerable.Range(0, MaxSteps).Select(_ => script.Next()).Concat(script.End()))
         {
             log.Add($"{step}");
             StepResult expected = await model.RunAsync(step);
             StepResult actual = await real.RunAsync(step);
             log.Add($"    {actual.Text}");
             if (expected.Text != actual.Text)
-                return Told(log, expected.Text, actual.Text);
+                return Reported(log, expected.Text, actual.Text);
             ran(step);
             script.Learn(step, actual);
             if (script.IsDown)
@@ -28,11 +28,11 @@ internal static class StorageScript
             IReadOnlyList<string> modelled = await model.ReadAllAsync();
             IReadOnlyList<string> stored = await real.ReadAllAsync();
             if (!modelled.SequenceEqual(stored))
-                return Told(log, string.Join("\n  ", modelled.Except(stored)), string.Join("\n  ", stored.Except(modelled)));
+                return Reported(log, string.Join("\n  ", modelled.Except(stored)), string.Join("\n  ", stored.Except(modelled)));
         }
         return null;
     }
 
-    private static string Told(List<string> log, string model, string real) =>
+    private static string Reported(List<string> log, string model, string real) =>
         $"{string.Join('\n', log)}\nOnly in the model:\n  {model}\nOnly in PostgreSQL:\n  {real}";
 }

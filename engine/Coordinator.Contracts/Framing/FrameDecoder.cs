@@ -121,8 +121,8 @@ public sealed class FrameDecoder<T> where T : class, IMessage<T>
             frames.Add(frame);
             return null;
         }
-        if (_reassembler.Add(piece, out ReadOnlyMemory<byte>? completed) is { } refused)
-            return refused;
+        if (_reassembler.Add(piece, out ReadOnlyMemory<byte>? completed) is { } rejected)
+            return rejected;
         if (completed is not { } whole)
             return null;
         if (Parse(whole.Span, out T? joined) is { } damaged)

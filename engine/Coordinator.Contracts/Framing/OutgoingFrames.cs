@@ -16,7 +16,7 @@ public sealed class OutgoingFrames
 {
     // The minimum free space in a message for which another fragment is written. A smaller fragment is not worth its
     // overhead.
-    private const int FragmentRoomMin = 4096;
+    private const int MinFragmentRoom = 4096;
 
     private readonly Queue<(IMessage Frame, int Bytes)> _small = new();
     private readonly Queue<IMessage> _large = new();
@@ -88,7 +88,7 @@ public sealed class OutgoingFrames
             written += WriteFrame(next.Frame, next.Bytes, message[written..]);
             PendingBytes -= next.Bytes;
         }
-        while (_small.Count == 0 && _underWay.Count > 0 && message.Length - written >= FragmentRoomMin)
+        while (_small.Count == 0 && _underWay.Count > 0 && message.Length - written >= MinFragmentRoom)
             written += WriteFragment(message[written..]);
         return _small.Count == 0 ? written + WriteBulk(message[written..]) : written;
     }
@@ -127,7 +127,7 @@ public sealed class OutgoingFrames
             PendingBytes -= next.Bytes;
             return WriteFrame(next.Frame, next.Bytes, room);
         }
-        if (room.Length < FragmentRoomMin || (_bulkUnderWay is null && _underWay.Count == FrameLimits.InterleavedFramesMax))
+        if (room.Length < MinFragmentRoom || (_bulkUnderWay is null && _underWay.Count == FrameLimits.InterleavedFramesMax))
             return 0;
         _bulkUnderWay ??= new FragmentedFrame(++_lastFragmentId, _bulk.Dequeue().Frame.ToByteArray());
         int piece = WritePiece(_bulkUnderWay, room);
@@ -172,8 +172,8 @@ public sealed class OutgoingFrames
     // The receiver has limited memory for incomplete frames, so only a few large frames are in flight at a time.
     private void StartLargeFrames()
     {
-        int placesMax = FrameLimits.InterleavedFramesMax - (BulkTakesPlace ? 1 : 0);
-        while (_underWay.Count < placesMax && _large.TryDequeue(out IMessage? frame))
+        int maxPlaces = FrameLimits.InterleavedFramesMax - (BulkTakesPlace ? 1 : 0);
+        while (_underWay.Count < maxPlaces && _large.TryDequeue(out IMessage? frame))
             _underWay.Enqueue(new FragmentedFrame(++_lastFragmentId, frame.ToByteArray()));
     }
 

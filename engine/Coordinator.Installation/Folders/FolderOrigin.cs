@@ -26,7 +26,9 @@ internal static class FolderOrigin
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The data folder {folder} is a copy of {original}, which another server is using. Both would grant the same locks and tokens, so stop that server first. To create a second cluster with the same contents, save a snapshot and start with an empty folder and --restore.");
+                $"The data folder {folder} is a copy of {original}, which another server is using. "
+                + $"Both would grant the same locks and tokens, so stop that server first. "
+                + $"To create a second cluster with the same contents, save a snapshot and start with an empty folder and --restore.");
         }
         return $"{original} on {machine}";
     }

@@ -22,7 +22,9 @@ internal static class ImageVolume
             return;
         throw new StartupException(
             ExitCode.Failed,
-            $"{folder} belongs to another user. Folders that Docker creates, and volumes that the first Coordinator image used, belong to root. Start the container once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose). This transfers the volume to the server's user and then runs the server as that user.");
+            $"{folder} belongs to another user. Folders that Docker creates, and volumes that the first Coordinator image used, belong to root. "
+            + $"Start the container once with --user 0 --entrypoint own-volume (docker run), or with user: \"0\" and entrypoint: own-volume (compose). "
+            + $"This transfers the volume to the server's user and then runs the server as that user.");
     }
 
     /// <summary>Returns whether the folder and any lock file from an earlier silo are writable.</summary>

@@ -65,7 +65,9 @@ internal static class CertificatesCommand
             {
                 throw new StartupException(
                     ExitCode.Failed,
-                    $"The certificate authority in {Path.Combine(folder, Authority)} expired at {authority.NotAfter.ToUniversalTime():u} and can no longer sign certificates. If this machine's clock is correct, delete {Authority} and {AuthorityKey} to create a new authority. Clients then need the new {Authority}.");
+                    $"The certificate authority in {Path.Combine(folder, Authority)} expired at {authority.NotAfter.ToUniversalTime():u} "
+                    + $"and can no longer sign certificates. If this machine's clock is correct, delete {Authority} and "
+                    + $"{AuthorityKey} to create a new authority. Clients then need the new {Authority}.");
             }
             using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             using X509Certificate2 silo = Sign(key, names, authority, now);

@@ -11,7 +11,7 @@ namespace Coordinator.Installation.Operator;
 /// </summary>
 internal static class HealthCommand
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(4);
 
     /// <summary>Runs the health check.</summary>
     /// <param name="words">
@@ -27,14 +27,14 @@ internal static class HealthCommand
             : OwnSilo(options);
         using SocketsHttpHandler handler = new() { UseProxy = false };
         SiloTrust.Use(handler.SslOptions, trust);
-        using HttpClient http = new(handler) { Timeout = Patience };
+        using HttpClient http = new(handler) { Timeout = WaitTimeout };
         Uri asked = new(silo, $"/health/{question}");
         try
         {
-            using HttpResponseMessage answer = await http.GetAsync(asked, stopping);
-            string text = await answer.Content.ReadAsStringAsync(stopping);
-            if (!answer.IsSuccessStatusCode)
-                throw new StartupException(ExitCode.Failed, $"{asked} returned status {(int)answer.StatusCode}: {text}");
+            using HttpResponseMessage response = await http.GetAsync(asked, stopping);
+            string text = await response.Content.ReadAsStringAsync(stopping);
+            if (!response.IsSuccessStatusCode)
+                throw new StartupException(ExitCode.Failed, $"{asked} returned status {(int)response.StatusCode}: {text}");
             await output.WriteLineAsync(text);
         }
         catch (HttpRequestException e)
@@ -43,7 +43,7 @@ internal static class HealthCommand
         }
         catch (TaskCanceledException e) when (!stopping.IsCancellationRequested)
         {
-            throw new StartupException(ExitCode.Failed, $"{asked} did not respond within {Patience.TotalSeconds:0} s.", e);
+            throw new StartupException(ExitCode.Failed, $"{asked} did not respond within {WaitTimeout.TotalSeconds:0} s.", e);
         }
     }
 
@@ -57,7 +57,8 @@ internal static class HealthCommand
         string folder = StorageOptionsReader.ReadDataFolder(SiloConfiguration.Load(args));
         (Uri address, string? fingerprint) = SiloAddressFile.Read(folder) ?? throw new StartupException(
             ExitCode.Failed,
-            $"No server has run from the data folder {folder} yet. Specify another data folder with --data or the environment variable Coordinator__DataFolder, or specify the server with --url.");
+            $"No server has run from the data folder {folder} yet. Specify another data folder with --data or the environment "
+            + $"variable Coordinator__DataFolder, or specify the server with --url.");
         return (
             ListenAddress.ReachableFromHere(address),
             fingerprint is null ? null : SiloTrust.Of(new CoordinatorClientOptions { CertificateFingerprint = fingerprint }));

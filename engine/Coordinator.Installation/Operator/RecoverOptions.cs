@@ -9,7 +9,11 @@ internal sealed class RecoverOptions(string noSilosMessage)
 {
     private readonly Option<string[]>[] _silos =
     [
-        new("--data") { Description = "The data folder of a stopped server with a private PostgreSQL. Repeat --data, --config or --database for each server.", HelpName = "folder" },
+        new("--data")
+        {
+            Description = "The data folder of a stopped server with a private PostgreSQL. Repeat --data, --config or --database for each server.",
+            HelpName = "folder",
+        },
         new("--config") { Description = "The configuration file of a stopped server.", HelpName = "file" },
         new("--database") { Description = "The connection string of a stopped server's database.", HelpName = "text" },
     ];

@@ -48,8 +48,10 @@ internal static class RecoveryReport
             ? "possibly committed: no further entries"
             : $"possibly committed: {last - plan.CertainIndex} more, up to index {last}; a rebuild includes them";
         yield return plan.LostCouldCommit
-            ? $"unknown: any later entries on peers {string.Join(", ", plan.LostVoters)}. These peers formed a quorum on their own, so any later writes that they acknowledged are lost."
-            : $"unknown: nothing. Peers {string.Join(", ", plan.LostVoters)} did not form a quorum on their own, so these entries include all acknowledged writes.";
+            ? $"unknown: any later entries on peers {string.Join(", ", plan.LostVoters)}. "
+                + $"These peers formed a quorum on their own, so any later writes that they acknowledged are lost."
+            : $"unknown: nothing. Peers {string.Join(", ", plan.LostVoters)} did not form a quorum on their own, "
+                + $"so these entries include all acknowledged writes.";
     }
 
     private static string SiloOf(RecoveryPlan plan, PeerId peer) =>

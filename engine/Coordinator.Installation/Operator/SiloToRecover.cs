@@ -37,7 +37,7 @@ internal sealed record SiloToRecover(string Option, string Value)
             SurvivingDatabase found = options.ConnectionString is { } given
                 ? await ReadAsync(given, stopping)
                 : await ReadPrivateAsync(options, stopping);
-            return found.ComparedWith(options.WitnessFolder);
+            return found.ComparedWith(options.DurabilityMarkerFolder);
         }
         catch (RecoveryException e)
         {

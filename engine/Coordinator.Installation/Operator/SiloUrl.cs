@@ -10,7 +10,8 @@ internal static class SiloUrl
     /// <summary>Parses a silo URL.</summary>
     /// <param name="url">The URL, which can also be given as a listen address.</param>
     /// <exception cref="StartupException">The URL is invalid.</exception>
-    public static Uri Parse(string url) => Uri.TryCreate(ListenAddress.ReachableFromHere(url), UriKind.Absolute, out Uri? silo) && silo.Scheme is "http" or "https"
+    public static Uri Parse(string url) =>
+        Uri.TryCreate(ListenAddress.ReachableFromHere(url), UriKind.Absolute, out Uri? silo) && silo.Scheme is "http" or "https"
         ? silo
         : throw new StartupException(
             ExitCode.BadOptions, $"\"{url}\" is not a valid server URL, such as {ListenAddress.Default}.");

@@ -25,7 +25,8 @@ internal static class SnapshotShowCommand
 
     /// <summary>Prints a one-line summary of one of several files.</summary>
     public static Task WriteLineAsync(TextWriter output, string path, SnapshotFile file) => output.WriteLineAsync(
-        $"{path}: valid, group {file.Header.Group} of cluster {file.Header.ClusterId}, revision {file.Header.Revision}, {StateContents.Of(file.State).Keys} keys, sha256 {Convert.ToHexStringLower(file.Sha256.Span)}");
+        $"{path}: valid, group {file.Header.Group} of cluster {file.Header.ClusterId}, revision {file.Header.Revision}, "
+        + $"{StateContents.Of(file.State).Keys} keys, sha256 {Convert.ToHexStringLower(file.Sha256.Span)}");
 
     public static async Task WriteAsync(TextWriter output, string path, SnapshotFile file)
     {

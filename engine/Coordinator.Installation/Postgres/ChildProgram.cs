@@ -13,7 +13,7 @@ internal static class ChildProgram
     /// <summary>
     /// How long to wait for the remaining output after the process exits. On a busy machine, reading can lag behind.
     /// </summary>
-    private static readonly TimeSpan OutputPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Runs the process.</summary>
     /// <param name="leavesServer">
@@ -39,7 +39,7 @@ internal static class ChildProgram
 
         if (!leavesServer || process.ExitCode != 0)
         {
-            await Task.WhenAny(Task.WhenAll(output.Ended, errors.Ended), Task.Delay(OutputPatience, CancellationToken.None));
+            await Task.WhenAny(Task.WhenAll(output.Ended, errors.Ended), Task.Delay(OutputTimeout, CancellationToken.None));
         }
 
         return new ProgramResult(process.ExitCode, (output.Text + errors.Text).Trim());

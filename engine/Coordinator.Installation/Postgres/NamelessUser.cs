@@ -30,7 +30,8 @@ internal static class NamelessUser
             .Select(folder => Path.Combine(folder, Library))
             .FirstOrDefault(File.Exists) ?? throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The server runs as user ID {user}, which has no name on this system, but PostgreSQL's initdb requires one. Add the user, or install {Library} (Debian, Ubuntu: apt install libnss-wrapper).");
+                $"The server runs as user ID {user}, which has no name on this system, but PostgreSQL's initdb requires one. "
+                + $"Add the user, or install {Library} (Debian, Ubuntu: apt install libnss-wrapper).");
         await File.WriteAllTextAsync(path + ".passwd", $"coordinator:x:{user}:0::/:/bin/false\n", cancellationToken);
         await File.WriteAllTextAsync(path + ".group", "root:x:0:\n", cancellationToken);
         initdb.Environment["LD_PRELOAD"] = library;

@@ -13,8 +13,8 @@ internal static class PostgresClusterCreator
     public static async Task CreateAsync(
         PostgresFolder home, PostgresPrograms programs, ServerAccount user, string password, CancellationToken cancellationToken)
     {
-        home.RemoveHalfMade();
-        string name = PostgresFolder.NameForHalfMade();
+        home.RemoveTemporary();
+        string name = PostgresFolder.NewTemporaryName();
         string passwordName = name + ".password";
         string passwordPath = Path.Combine(home.Folder, passwordName);
         try
@@ -52,7 +52,7 @@ internal static class PostgresClusterCreator
         }
         finally
         {
-            home.RemoveHalfMade();
+            home.RemoveTemporary();
         }
     }
 }

@@ -102,7 +102,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"{wanted.Folder} contains a PostgreSQL cluster that user {userName} cannot access. Start the server as the same user as before, or allow that user to traverse the parent folders.");
+                $"{wanted.Folder} contains a PostgreSQL cluster that user {userName} cannot access. "
+                + $"Start the server as the same user as before, or allow that user to traverse the parent folders.");
         }
 
         Directory.Delete(wanted.Folder, recursive: true);
@@ -128,7 +129,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The PostgreSQL cluster of {dataFolder} is in {Parent} and is in use by servers with the data folder {owner}. Stop those servers, or use that data folder.");
+                $"The PostgreSQL cluster of {dataFolder} is in {Parent} and is in use by servers with the data folder {owner}. "
+                + $"Stop those servers, or use that data folder.");
         }
 
         DurableFile.Write(ownerFile, dataFolder + "\n");
@@ -137,12 +139,12 @@ internal sealed class PostgresFolder
     /// <summary>
     /// Returns the temporary name under which a new cluster is created. The cluster is renamed when it is complete.
     /// </summary>
-    public static string NameForHalfMade() => HalfMade + Path.GetRandomFileName();
+    public static string NewTemporaryName() => HalfMade + Path.GetRandomFileName();
 
     public void Complete(string halfMadeName) => Directory.Move(Path.Combine(Folder, halfMadeName), Cluster);
 
     /// <summary>Deletes the remains of an interrupted <c>initdb</c>.</summary>
-    public void RemoveHalfMade()
+    public void RemoveTemporary()
     {
         foreach (string left in Directory.EnumerateFileSystemEntries(Folder, HalfMade + "*"))
         {
@@ -171,7 +173,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The PostgreSQL cluster of {dataFolder} was not found in {parent}. Move it back, or write its current folder into {note}. To start with an empty cluster, choose another data folder with --data.");
+                $"The PostgreSQL cluster of {dataFolder} was not found in {parent}. Move it back, or write its current folder into {note}. "
+                + $"To start with an empty cluster, choose another data folder with --data.");
         }
 
         if (DurableFile.Read(note) is null)

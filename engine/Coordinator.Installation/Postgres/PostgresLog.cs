@@ -24,7 +24,8 @@ internal static partial class PostgresLog
     [LoggerMessage(1026, LogLevel.Warning, "The private PostgreSQL with pid {Pid} did not stop in {Mode} mode. Escalating to the next shutdown mode")]
     public static partial void PostgresStopEscalated(this ILogger logger, int pid, string mode);
 
-    [LoggerMessage(1027, LogLevel.Warning, "User {User} cannot traverse the parent folders of {Wanted}, so the PostgreSQL cluster is stored in {Folder}. The location is recorded in {Note}")]
+    [LoggerMessage(1027, LogLevel.Warning,
+        "User {User} cannot traverse the parent folders of {Wanted}, so the PostgreSQL cluster is stored in {Folder}. The location is recorded in {Note}")]
     public static partial void ClusterElsewhere(this ILogger logger, string user, string wanted, string folder, string note);
 
     [LoggerMessage(1028, LogLevel.Warning, "Renamed {Folder} to {Aside} because its data folder no longer exists")]

@@ -10,7 +10,7 @@ internal sealed record PostgresPrograms(string Folder, Version Version)
     /// The oldest supported PostgreSQL major version. Coordinator uses <c>client_connection_check_interval</c>, which
     /// was added in PostgreSQL 14 (safety rule 7).
     /// </summary>
-    public const int MajorMin = 14;
+    public const int MinMajor = 14;
 
     private static readonly string Suffix = OperatingSystem.IsWindows() ? ".exe" : "";
 

@@ -13,7 +13,7 @@ internal sealed record PostmasterFile(
     public const string Name = "postmaster.pid";
 
     // No operating system assigns a process ID this high.
-    private const string NobodysPid = "99999999";
+    private const string ImpossiblePid = "99999999";
 
     public bool IsReady => Status == "ready";
 
@@ -84,7 +84,7 @@ internal sealed record PostmasterFile(
         }
 
         string text = File.ReadAllText(path);
-        byte[] replaced = Encoding.UTF8.GetBytes(NobodysPid + text[text.IndexOf('\n', StringComparison.Ordinal)..]);
+        byte[] replaced = Encoding.UTF8.GetBytes(ImpossiblePid + text[text.IndexOf('\n', StringComparison.Ordinal)..]);
 
         // Overwrite the file in a single write, so that a crash cannot lose the other lines.
         using FileStream file = new(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);

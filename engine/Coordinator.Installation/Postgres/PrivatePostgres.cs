@@ -161,14 +161,16 @@ internal sealed class PrivatePostgres : IDisposable
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"{_dataFolder} cannot be used as the folder of a private PostgreSQL: {e.Message} Specify the data folder of a server that runs on this machine, and start this server as the same user.",
+                $"{_dataFolder} cannot be used as the folder of a private PostgreSQL: {e.Message} Specify the data folder of "
+                + $"a server that runs on this machine, and start this server as the same user.",
                 e);
         }
     }
 
     private static string Describe(NpgsqlException problem) =>
         problem.SqlState == PostgresErrorCodes.TooManyConnections
-            ? $"the servers that share it use all {PrivateServerSettings.ConnectionsMax} connections (max_connections). Stop one of them, or give some of them their own PostgreSQL."
+            ? $"the servers that share it use all {PrivateServerSettings.MaxConnections} connections (max_connections). "
+                + $"Stop one of them, or give some of them their own PostgreSQL."
             : problem.Message;
 
     private static async Task CreateDatabaseAsync(string connectionString, CancellationToken cancellationToken)

@@ -11,7 +11,7 @@ internal static class PrivateServerSettings
     /// The connection limit, which allows 25 silos with 20 connections each. The unused slots cost 15 MB in total and
     /// no startup time.
     /// </summary>
-    public const int ConnectionsMax = 500;
+    public const int MaxConnections = 500;
 
     private static readonly string[] Always =
     [
@@ -20,7 +20,7 @@ internal static class PrivateServerSettings
 
         // These settings are tuned for a few writers and one frequently updated row per peer, whose dead row versions
         // must be vacuumed quickly.
-        $"max_connections={ConnectionsMax}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
+        $"max_connections={MaxConnections}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
         "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=5s",
 
         // The vacuum cost limit is ten times the default, so that a deleted Raft snapshot of hundreds of megabytes is

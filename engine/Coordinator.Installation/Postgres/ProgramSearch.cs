@@ -33,7 +33,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
         }
 
         PostgresPrograms? suitable = found.Find(
-            p => dataMajor is null ? p.Version.Major >= PostgresPrograms.MajorMin : p.Version.Major == dataMajor);
+            p => dataMajor is null ? p.Version.Major >= PostgresPrograms.MinMajor : p.Version.Major == dataMajor);
         return suitable ?? throw new StartupException(ExitCode.NoPostgres, Explain(found, dataMajor));
     }
 
@@ -48,12 +48,12 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
             .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
             .Select(folder => PostgresPrograms.PathOf(folder, "initdb"))
             .Where(File.Exists)
-            .Select(FolderBehindLink);
+            .Select(ResolveProgramFolder);
         return onPath.Concat(usualFolders.SelectMany(ExpandNewestFirst));
     }
 
     // Resolve a link such as /usr/local/bin/initdb, because the other binaries are next to its target.
-    private static string FolderBehindLink(string program) =>
+    private static string ResolveProgramFolder(string program) =>
         Path.GetDirectoryName(File.ResolveLinkTarget(program, returnFinalTarget: true)?.FullName ?? program)!;
 
     /// <summary>
@@ -128,7 +128,7 @@ internal sealed partial class ProgramSearch(string? binFolder, string? pathVaria
     private string Explain(List<PostgresPrograms> found, int? dataMajor)
     {
         string wanted = dataMajor is null
-            ? $"PostgreSQL (version {PostgresPrograms.MajorMin} or later)"
+            ? $"PostgreSQL (version {PostgresPrograms.MinMajor} or later)"
             : $"PostgreSQL {dataMajor}, which created the database in the data folder,";
         string where = binFolder is not null
             ? $"in {Path.GetFullPath(binFolder)} (set by {OptionName})"

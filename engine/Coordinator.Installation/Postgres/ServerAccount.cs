@@ -41,7 +41,8 @@ internal sealed class ServerAccount
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"PostgreSQL cannot run as root, and the user {runAs} that it should run as does not exist. Create that user, set {OptionName} to another user, or start the server as an unprivileged user.");
+                $"PostgreSQL cannot run as root, and the user {runAs} that it should run as does not exist. "
+                + $"Create that user, set {OptionName} to another user, or start the server as an unprivileged user.");
         }
 
         ServerAccount user = new(runAs, group.Output);
@@ -138,6 +139,7 @@ internal sealed class ServerAccount
 
         throw new StartupException(
             ExitCode.NoPostgres,
-            $"PostgreSQL cannot run as root, and switching to user {_name} failed: {problem}. Start the server as an unprivileged user, or install the missing program.");
+            $"PostgreSQL cannot run as root, and switching to user {_name} failed: {problem}. "
+            + $"Start the server as an unprivileged user, or install the missing program.");
     }
 }

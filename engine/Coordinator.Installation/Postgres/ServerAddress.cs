@@ -20,7 +20,7 @@ internal sealed record ServerAddress(string Host, int Port)
 
     // PostgreSQL appends "/.s.PGSQL.5432.lock" to the folder, and the full socket path must not exceed 107 bytes (103
     // on macOS).
-    private const int SocketFolderBytesMax = 80;
+    private const int MaxSocketFolderBytes = 80;
 
     public bool IsSocket => Host.StartsWith('/');
 
@@ -133,7 +133,7 @@ internal sealed record ServerAddress(string Host, int Port)
     /// Returns whether any process is listening on this socket. If this data folder's PostgreSQL is not running, the
     /// listener belongs to another PostgreSQL cluster, such as the one that this folder was copied from.
     /// </summary>
-    public async Task<bool> IsAnsweredAsync(CancellationToken cancellationToken)
+    public async Task<bool> HasListenerAsync(CancellationToken cancellationToken)
     {
         if (!IsSocket || !File.Exists(SocketPath))
         {
@@ -171,7 +171,8 @@ internal sealed record ServerAddress(string Host, int Port)
     /// </summary>
     public StartupException Taken() => new(
         ExitCode.NoPostgres,
-        $"The servers that share the private PostgreSQL connect to it at {this}, but that address is in use by another process or cannot be recreated. Free the address, or stop all of these servers and start them again.");
+        $"The servers that share the private PostgreSQL connect to it at {this}, but that address is in use by another process or cannot be recreated. "
+        + $"Free the address, or stop all of these servers and start them again.");
 
     public override string ToString() => IsSocket ? Host : $"{Host}:{Port}";
 
@@ -220,6 +221,6 @@ internal sealed record ServerAddress(string Host, int Port)
         Path.Combine(parent, SocketFolderPrefix + Path.GetRandomFileName());
 
     private static bool IsUsableParent(string folder) =>
-        Directory.Exists(folder) && folder.Length <= SocketFolderBytesMax - 25
+        Directory.Exists(folder) && folder.Length <= MaxSocketFolderBytes - 25
         && folder.All(c => char.IsAsciiLetterOrDigit(c) || c is '/' or '-' or '_' or '.');
 }

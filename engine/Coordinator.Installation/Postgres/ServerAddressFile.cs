@@ -42,11 +42,13 @@ internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The private PostgreSQL of {dataFolder} is in use by servers in another container, in a service with a private /tmp, or on another machine. It is unreachable from here, and a second PostgreSQL instance would corrupt the data. Start this server in the same environment as the others, or give it its own data folder.");
+                $"The private PostgreSQL of {dataFolder} is in use by servers in another container, in a service with a private /tmp, or on another machine. "
+                + $"It is unreachable from here, and a second PostgreSQL instance would corrupt the data. "
+                + $"Start this server in the same environment as the others, or give it its own data folder.");
         }
 
         bool isServed = running is not null && kept == last;
-        bool isAnothers = running is null && kept is not null && await kept.IsAnsweredAsync(cancellationToken);
+        bool isAnothers = running is null && kept is not null && await kept.HasListenerAsync(cancellationToken);
         if (kept is null || isAnothers || (!isServed && !await kept.PrepareAsync(user, cancellationToken)))
         {
             if (kept is not null && !mayChange)

@@ -12,13 +12,13 @@ internal sealed class ServerLauncher(
     PostgresFolder home, PostgresPrograms programs, ServerAccount user, PostgresOptions options, ILogger logger)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan BlankPidFilePatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BlankPidFileTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long to wait for PostgreSQL processes in another container to exit. They exit quickly if that container is
     /// being stopped.
     /// </summary>
-    private static readonly TimeSpan OtherContainerPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OtherContainerTimeout = TimeSpan.FromSeconds(5);
     private static readonly (string Mode, TimeSpan Patience)[] StopModes =
         [("fast", TimeSpan.FromSeconds(3)), ("immediate", TimeSpan.FromSeconds(1))];
 
@@ -65,7 +65,8 @@ internal sealed class ServerLauncher(
             await StopAsync();
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The private PostgreSQL did not become ready within {options.StartTimeout.TotalSeconds:0} s (Coordinator:Postgres:StartTimeout). {problem} Its log is in {home.LogFolder}.");
+                $"The private PostgreSQL did not become ready within {options.StartTimeout.TotalSeconds:0} s (Coordinator:Postgres:StartTimeout). "
+                + $"{problem} Its log is in {home.LogFolder}.");
         }
     }
 
@@ -81,11 +82,11 @@ internal sealed class ServerLauncher(
             return null;
         }
 
-        foreach ((string mode, TimeSpan patience) in StopModes)
+        foreach ((string mode, TimeSpan timeout) in StopModes)
         {
             long from = Stopwatch.GetTimestamp();
             await RunPgCtlAsync(["stop", "-D", PostgresFolder.ClusterName, "-m", mode, "-W", "-s"], CancellationToken.None);
-            if (await DiesWithinAsync(postmaster, from, patience))
+            if (await DiesWithinAsync(postmaster, from, timeout))
             {
                 await ServerAddress.Of(postmaster.File).ReleaseAsync(user);
                 return mode;
@@ -143,7 +144,8 @@ internal sealed class ServerLauncher(
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The PostgreSQL cluster in {home.Cluster} is missing. Put it back to let the server continue. If it is lost, restart the server for instructions on how to proceed.");
+                $"The PostgreSQL cluster in {home.Cluster} is missing. Put it back to let the server continue. "
+                + $"If it is lost, restart the server for instructions on how to proceed.");
         }
 
         // Check for PostgreSQL processes in another container before touching the pid file. Changing that file would
@@ -156,10 +158,10 @@ internal sealed class ServerLauncher(
 
         if (PostmasterFile.Read(home.Cluster) is { } stale)
         {
-            await PassOverAsync(stale, address);
+            await HandleStalePidFileAsync(stale, address);
         }
 
-        if (await address.IsAnsweredAsync(cancellationToken))
+        if (await address.HasListenerAsync(cancellationToken))
         {
             // The listener may be a leftover process of the previous PostgreSQL server that is about to exit, so report
             // a transient failure.
@@ -207,11 +209,13 @@ internal sealed class ServerLauncher(
     {
         for (long from = Stopwatch.GetTimestamp(); _processes.AreElsewhere;)
         {
-            if (Stopwatch.GetElapsedTime(from) >= OtherContainerPatience)
+            if (Stopwatch.GetElapsedTime(from) >= OtherContainerTimeout)
             {
                 throw new StartupException(
                     ExitCode.DataFolderInUse,
-                    $"A PostgreSQL server is still using the files in {home.Cluster} but is unreachable from here. It was started in another container, whose Coordinator server exited without stopping it. A second instance would corrupt the data. Stop that container, or start Coordinator there and shut it down cleanly.");
+                    $"A PostgreSQL server is still using the files in {home.Cluster} but is unreachable from here. "
+                    + $"It was started in another container, whose Coordinator server exited without stopping it. "
+                    + $"A second instance would corrupt the data. Stop that container, or start Coordinator there and shut it down cleanly.");
             }
 
             await Task.Delay(PollInterval, cancellationToken);
@@ -227,7 +231,7 @@ internal sealed class ServerLauncher(
         string file = Path.Combine(home.Cluster, PostmasterFile.Name);
         for (long from = Stopwatch.GetTimestamp(); PostmasterFile.IsBlank(home.Cluster);)
         {
-            if (Stopwatch.GetElapsedTime(from) >= BlankPidFilePatience)
+            if (Stopwatch.GetElapsedTime(from) >= BlankPidFileTimeout)
             {
                 File.Delete(file);
                 logger.BlankPidFile(file);
@@ -240,7 +244,7 @@ internal sealed class ServerLauncher(
         return $"{file} was empty.";
     }
 
-    private async Task PassOverAsync(PostmasterFile stale, ServerAddress address)
+    private async Task HandleStalePidFileAsync(PostmasterFile stale, ServerAddress address)
     {
         switch (Postmaster.HolderOf(stale, home.Cluster))
         {
@@ -252,12 +256,13 @@ internal sealed class ServerLauncher(
                 string file = Path.Combine(home.Cluster, PostmasterFile.Name);
                 throw new StartupException(
                     ExitCode.NoPostgres,
-                    $"{file} names process {stale.Pid}, which may be the server of this PostgreSQL cluster but cannot be inspected from here. If that process is the server, stop it. Otherwise, delete the file.");
+                    $"{file} names process {stale.Pid}, which may be the server of this PostgreSQL cluster but cannot be inspected from here. "
+                    + $"If that process is the server, stop it. Otherwise, delete the file.");
             default:
                 break;
         }
 
-        if (ServerAddress.Of(stale) is { } left && left != address && !await left.IsAnsweredAsync(CancellationToken.None))
+        if (ServerAddress.Of(stale) is { } left && left != address && !await left.HasListenerAsync(CancellationToken.None))
         {
             await left.ReleaseAsync(user);
         }
@@ -296,11 +301,11 @@ internal sealed class ServerLauncher(
         return Postmaster.Find(home.Cluster);
     }
 
-    private static async Task<bool> DiesWithinAsync(Postmaster postmaster, long from, TimeSpan patience)
+    private static async Task<bool> DiesWithinAsync(Postmaster postmaster, long from, TimeSpan timeout)
     {
         while (postmaster.IsAlive)
         {
-            if (Stopwatch.GetElapsedTime(from) >= patience)
+            if (Stopwatch.GetElapsedTime(from) >= timeout)
             {
                 return false;
             }

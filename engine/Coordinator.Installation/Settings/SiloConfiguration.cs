@@ -43,7 +43,7 @@ internal static class SiloConfiguration
     {
         IConfigurationBuilder builder = new ConfigurationBuilder()
             .SetBasePath(AppContext.BaseDirectory)
-            .SetFileLoadExceptionHandler(context => throw Refused(context))
+            .SetFileLoadExceptionHandler(context => throw Rejected(context))
             .AddJsonFile(FileName, optional: true);
         if (image is not null)
             builder.AddConfiguration(image);
@@ -54,8 +54,8 @@ internal static class SiloConfiguration
 
     private static string FindFile(string text)
     {
-        string path = SettingText.ResolvePath(text, out string? asItStands);
-        return asItStands ?? (File.Exists(path)
+        string path = SettingText.ResolvePath(text, out string? literalPath);
+        return literalPath ?? (File.Exists(path)
             ? path
             : throw new StartupException(ExitCode.BadOptions, $"The --config file {SettingText.Printable(path)} does not exist."));
     }
@@ -86,7 +86,7 @@ internal static class SiloConfiguration
             throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8, so {misread} would be read incorrectly. Save it as UTF-8.");
     }
 
-    private static StartupException Refused(FileLoadExceptionContext context)
+    private static StartupException Rejected(FileLoadExceptionContext context)
     {
         FileConfigurationSource source = context.Provider.Source;
         string file = source.FileProvider?.GetFileInfo(source.Path!).PhysicalPath ?? source.Path!;

@@ -20,7 +20,7 @@ internal record StorageOptions
     public string SharedFolder => Join ?? DataFolder;
 
     /// <summary>The folder for the durability markers, which detect database rollbacks.</summary>
-    public string WitnessFolder => Path.Combine(SharedFolder, "witness");
+    public string DurabilityMarkerFolder => Path.Combine(SharedFolder, "witness");
 
     public required PostgresOptions Postgres { get; init; }
 

@@ -53,7 +53,8 @@ internal static class StorageOptionsReader
         catch (DatabaseRefusedException e)
         {
             settings.AddProblem(
-                $"ConnectionStrings:Coordinator: {e.Message} Valid examples are \"Host=localhost;Username=coordinator;Password=…;Database=coordinator\" and \"postgres://coordinator:…@localhost/coordinator\".");
+                $"ConnectionStrings:Coordinator: {e.Message} Valid examples are \"Host=localhost;Username=coordinator;Password=…;Database=coordinator\" "
+                + $"and \"postgres://coordinator:…@localhost/coordinator\".");
             return null;
         }
     }

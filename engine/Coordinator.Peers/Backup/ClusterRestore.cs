@@ -70,7 +70,9 @@ public sealed record ClusterRestore
     internal long SafeStartAt(DateTimeOffset now) => MicrosecondsOf(now) > HighestInFiles || Floor > HighestInFiles
         ? StartAt(now)
         : throw new GroupStartException(
-            $"The snapshot files reach index or revision {HighestInFiles}, but by this machine's clock ({now:u}) a new cluster would start at {MicrosecondsOf(now)}. Fencing tokens issued after the files were written could be issued again. Correct the clock if it is behind. Otherwise, set --floor above the highest token that any guarded resource has seen.");
+            $"The snapshot files reach index or revision {HighestInFiles}, but by this machine's clock ({now:u}) a new cluster "
+            + $"would start at {MicrosecondsOf(now)}. Fencing tokens issued after the files were written could be issued again. "
+            + $"Correct the clock if it is behind. Otherwise, set --floor above the highest token that any guarded resource has seen.");
 
     private long HighestInFiles => Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
 
@@ -105,7 +107,8 @@ public sealed record ClusterRestore
     /// </summary>
     private static string? Foreign(SnapshotFile file, int groups) =>
         StateContents.KeyOfOtherGroup(file.State, groups) is { } key
-            ? $"key \"{key}\" is in the file of group {file.Header.Group}, but maps to a different group when there are {groups} groups. Set Coordinator:Groups to the number of groups in the original cluster"
+            ? $"key \"{key}\" is in the file of group {file.Header.Group}, but maps to a different group when there are {groups} groups. "
+                + $"Set Coordinator:Groups to the number of groups in the original cluster"
             : null;
 
     private string? Unfit(SnapshotFile file)
@@ -114,7 +117,8 @@ public sealed record ClusterRestore
         return Math.Max(file.Header.Index, file.Header.Revision) >= RestoredState.StartMax
             ? $"index {file.Header.Index} or revision {file.Header.Revision} of group {file.Header.Group} is too high for a restored group to start above it"
             : HoldBack < longest
-                ? $"a holder in group {file.Header.Group} can keep using its grant for {longest}, but the grace period is only {HoldBack}. Increase or omit --hold-back"
+                ? $"a holder in group {file.Header.Group} can keep using its grant for {longest}, but the grace period is only {HoldBack}. "
+                    + $"Increase or omit --hold-back"
             : null;
     }
 

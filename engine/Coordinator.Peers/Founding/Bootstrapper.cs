@@ -13,7 +13,7 @@ namespace Coordinator.Peers;
 /// Invariant: all initial peers of a database are stored in one transaction. Their durability markers, if any, are
 /// written before that transaction. Markers that remain after a crash do not block the next attempt.
 /// </remarks>
-internal sealed class Bootstrapper(int groups, StateSettings state, ClusterRestore? restore, WitnessOptions witness, ILogger log)
+internal sealed class Bootstrapper(int groups, StateSettings state, ClusterRestore? restore, WitnessOptions marker, ILogger log)
 {
     /// <summary>Creates the cluster in a database that all peers share.</summary>
     public async Task<(Guid ClusterId, IReadOnlyList<NewPeer> Peers)> CreateSharedAsync(
@@ -22,11 +22,11 @@ internal sealed class Bootstrapper(int groups, StateSettings state, ClusterResto
         (Guid clusterId, IReadOnlyList<NewPeer> peers) = GroupBootstrap.Create(
             groups, locationsOf, state, await database.ReadLatestTimeAsync(cancellationToken), restore);
         if (prepareMarkers)
-            await PeerActivation.PrepareAsync(peers, database, witness, cancellationToken);
+            await PeerActivation.PrepareAsync(peers, database, marker, cancellationToken);
         await database.BootstrapAsync(clusterId, groups, peers, cancellationToken, RestoredBootstrap.OrderOf(restore)?.ToByteArray());
         HostLog.ClusterFounded(log, clusterId, groups, peers.Count);
         LogRestored(peers[0].SnapshotIndex);
-        KnownCluster.Remember(witness, clusterId);
+        KnownCluster.Remember(marker, clusterId);
         return (clusterId, peers);
     }
 
@@ -45,7 +45,7 @@ internal sealed class Bootstrapper(int groups, StateSettings state, ClusterResto
         PeerDatabase database, StoredSilo silo, ClusterBootstrap plan, IReadOnlyList<NewPeer> peers, CancellationToken cancellationToken)
     {
         StoredSilo updated = silo with { Bootstrap = plan.ToByteArray() };
-        await PeerActivation.PrepareAsync(peers, database, witness, cancellationToken);
+        await PeerActivation.PrepareAsync(peers, database, marker, cancellationToken);
         await database.BootstrapSiloAsync(new Guid(plan.ClusterId.Span), peers, updated, cancellationToken);
         return updated;
     }

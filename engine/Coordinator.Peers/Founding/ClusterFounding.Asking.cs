@@ -17,9 +17,9 @@ internal sealed partial class ClusterFounding
     /// </summary>
     private async Task<ClusterBootstrap?> AskAsync(CancellationToken cancellationToken)
     {
-        (string Silo, BootstrapAnswer? Answer)[] told = await Task.WhenAll(
+        (string Silo, BootstrapAnswer? Answer)[] reported = await Task.WhenAll(
             others.Ids.Select(async silo => (silo, await AskAsync(silo, cancellationToken))));
-        ClusterBootstrap[] known = [.. told.Select(one => one.Answer?.Bootstrap).OfType<ClusterBootstrap>()];
+        ClusterBootstrap[] known = [.. reported.Select(one => one.Answer?.Bootstrap).OfType<ClusterBootstrap>()];
         if (known.Select(one => one.ClusterId).Distinct().Count() > 1)
         {
             Wait("The other servers belong to different clusters. Check which of them are configured with this cluster's name and secret.");
@@ -27,27 +27,30 @@ internal sealed partial class ClusterFounding
         }
         if (known.Length > 0)
             return known[0];
-        if (ProblemOfFounding is { } emptied)
+        if (BootstrapProblem is { } emptied)
         {
             Wait(emptied);
             return null;
         }
-        if (told.Where(one => one.Answer is null).Select(one => one.Silo).ToArray() is { Length: > 0 } missing)
+        if (reported.Where(one => one.Answer is null).Select(one => one.Silo).ToArray() is { Length: > 0 } missing)
         {
-            Wait($"No reachable server knows the cluster. A new cluster is bootstrapped when all of its servers are reachable. Waiting for: {string.Join(", ", missing)}.");
+            Wait($"No reachable server knows the cluster. A new cluster is bootstrapped when all of its servers are reachable. "
+                + $"Waiting for: {string.Join(", ", missing)}.");
             return null;
         }
-        if (told.FirstOrDefault(one => !one.Answer!.Silos.SequenceEqual(_silos)) is { Answer: { } differing } other)
+        if (reported.FirstOrDefault(one => !one.Answer!.Silos.SequenceEqual(_silos)) is { Answer: { } differing } other)
         {
-            Wait($"Server {other.Silo} is configured with the servers {string.Join(", ", differing.Silos)}, but this server with {string.Join(", ", _silos)}. The list must be the same on all servers.");
+            Wait($"Server {other.Silo} is configured with the servers {string.Join(", ", differing.Silos)}, but this server "
+                + $"with {string.Join(", ", _silos)}. The list must be the same on all servers.");
             return null;
         }
-        if (told.FirstOrDefault(one => Math.Max(one.Answer!.Groups, 1) != options.Groups) is { Answer: { } counting } differs)
+        if (reported.FirstOrDefault(one => Math.Max(one.Answer!.Groups, 1) != options.Groups) is { Answer: { } counting } differs)
         {
-            Wait($"Server {differs.Silo} is configured with Coordinator:Groups = {Math.Max(counting.Groups, 1)}, but this server with {options.Groups}. The value must be the same on all servers.");
+            Wait($"Server {differs.Silo} is configured with Coordinator:Groups = {Math.Max(counting.Groups, 1)}, but this server with {options.Groups}. "
+                + $"The value must be the same on all servers.");
             return null;
         }
-        if (told.Select(one => RestoreAgreement.Between(one.Silo, one.Answer!.Restore, _restore))
+        if (reported.Select(one => RestoreAgreement.Between(one.Silo, one.Answer!.Restore, _restore))
             .FirstOrDefault(why => why is not null) is { } disagreement)
         {
             Wait(disagreement);
@@ -55,14 +58,15 @@ internal sealed partial class ClusterFounding
         }
         if (_silos.Length % 2 == 0)
         {
-            Wait($"A new cluster requires an odd number of servers, but {_silos.Length} are configured. An even number tolerates no additional failures. You can add more servers later.");
+            Wait($"A new cluster requires an odd number of servers, but {_silos.Length} are configured. "
+                + $"An even number tolerates no additional failures. You can add more servers later.");
             return null;
         }
         if (_silos[0] == options.SiloId)
         {
             DateTimeOffset own = await database.ReadLatestTimeAsync(cancellationToken);
-            DateTimeOffset latest = told.Select(one => DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.TimeUs / 1000)).Append(own).Max();
-            return Found(told.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
+            DateTimeOffset latest = reported.Select(one => DateTimeOffset.FromUnixTimeMilliseconds(one.Answer!.TimeUs / 1000)).Append(own).Max();
+            return Found(reported.ToDictionary(one => one.Silo, one => new Guid(one.Answer!.StorageId.Span)), latest);
         }
         Wait($"Waiting for server {_silos[0]} to bootstrap the cluster.");
         return null;
@@ -74,15 +78,15 @@ internal sealed partial class ClusterFounding
     /// </summary>
     private async Task<BootstrapAnswer?> AskAsync(string silo, CancellationToken cancellationToken)
     {
-        ForwardedAnswer answer = await others.AskAsync(
+        ForwardedAnswer response = await others.AskAsync(
             silo, new ForwardedRequest { Bootstrap = new BootstrapQuestion() }, cancellationToken);
-        return answer.Bootstrap is { StorageId.Length: 16 } told ? told : null;
+        return response.Bootstrap is { StorageId.Length: 16 } reported ? reported : null;
     }
 
-    private ClusterBootstrap Found(Dictionary<string, Guid> told, DateTimeOffset now)
+    private ClusterBootstrap Found(Dictionary<string, Guid> reported, DateTimeOffset now)
     {
-        told[options.SiloId] = _stored!.StorageId;
-        _isFounder = true;
-        return _bootstrapper.Plan([.. _silos.Select(silo => (silo, told[silo]))], now);
+        reported[options.SiloId] = _stored!.StorageId;
+        _isBootstrapper = true;
+        return _bootstrapper.Plan([.. _silos.Select(silo => (silo, reported[silo]))], now);
     }
 }

@@ -28,10 +28,10 @@ internal sealed partial class ClusterFounding(
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private volatile StoredSilo? _stored;
     private volatile ClusterBootstrap? _known;
-    private readonly string? _problemOfFounding =
-        EarlierStorage.ProblemOfFounding(options.Witness, restores: options.Restore is not null);
+    private readonly string? _bootstrapProblem =
+        EarlierStorage.BootstrapProblem(options.Witness, restores: options.Restore is not null);
 
-    private bool _isFounder;
+    private bool _isBootstrapper;
 
     /// <summary>A message for the status page that explains what the cluster bootstrap is waiting for.</summary>
     public string Waiting { get; private set; } = "";
@@ -40,7 +40,7 @@ internal sealed partial class ClusterFounding(
     /// The reason why this silo must not help bootstrap a new cluster, or <see langword="null"/>. The silo can still
     /// join an existing cluster.
     /// </summary>
-    private string? ProblemOfFounding => _known is null && _stored is { Bootstrap: null } ? _problemOfFounding : null;
+    private string? BootstrapProblem => _known is null && _stored is { Bootstrap: null } ? _bootstrapProblem : null;
 
     /// <summary>Claims the database for this silo.</summary>
     /// <exception cref="GroupStartException">
@@ -54,7 +54,8 @@ internal sealed partial class ClusterFounding(
         if (silo.SiloId != options.SiloId)
         {
             throw new GroupStartException(
-                $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. Correct Coordinator:Cluster:SiloId, or give this server its own database.");
+                $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. "
+                + $"Correct Coordinator:Cluster:SiloId, or give this server its own database.");
         }
         if (silo.Bootstrap is not null)
             _known = Checked(ClusterBootstrap.Parser.ParseFrom(silo.Bootstrap));
@@ -66,7 +67,7 @@ internal sealed partial class ClusterFounding(
     /// database is empty, or the same restore has already stored its peers there and no group has had a leader yet.
     /// </summary>
     /// <exception cref="GroupStartException">The restore is not allowed.</exception>
-    public async Task RefuseSecondRestoreAsync(CancellationToken cancellationToken)
+    public async Task RejectSecondRestoreAsync(CancellationToken cancellationToken)
     {
         if (_restore is null || _stored?.Bootstrap is null)
             return;
@@ -75,14 +76,15 @@ internal sealed partial class ClusterFounding(
         if (!await database.IsUntouchedAsync(GroupBootstrap.FirstTerm, cancellationToken))
         {
             throw new GroupStartException(
-                $"The database already contains cluster {new Guid(_known!.ClusterId.Span)}, which an earlier start restored from these files. Start without --restore.");
+                $"The database already contains cluster {new Guid(_known!.ClusterId.Span)}, which an earlier start restored from these files. "
+                + $"Start without --restore.");
         }
     }
 
     /// <summary>Creates the response to another silo's query about the cluster.</summary>
-    public BootstrapAnswer Answer()
+    public BootstrapAnswer Response()
     {
-        var answer = new BootstrapAnswer
+        var response = new BootstrapAnswer
         {
             Bootstrap = _known,
             Groups = options.Groups,
@@ -91,10 +93,10 @@ internal sealed partial class ClusterFounding(
         };
         // Report the storage ID only after it is stored, because it must survive a restart. No silo can bootstrap the
         // cluster until this silo reports its storage ID.
-        if (_stored is { } stored && ProblemOfFounding is null)
-            answer.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
-        answer.Silos.AddRange(_silos);
-        return answer;
+        if (_stored is { } stored && BootstrapProblem is null)
+            response.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
+        response.Silos.AddRange(_silos);
+        return response;
     }
 
     /// <summary>Waits until the cluster is known and this silo has stored its initial peers.</summary>
@@ -170,7 +172,7 @@ internal sealed partial class ClusterFounding(
         // Publish the bootstrap record only after it is durable, because the other silos rely on it.
         _stored = settled;
         _known = bootstrap;
-        if (_isFounder)
+        if (_isBootstrapper)
             HostLog.ClusterFounded(log, clusterId, options.Groups, options.Groups * _silos.Length);
         HostLog.TookPart(log, clusterId, own.Count);
         _bootstrapper.LogRestored(bootstrap.Index);

@@ -14,45 +14,48 @@ namespace Coordinator.Peers;
 /// </remarks>
 internal static class EarlierStorage
 {
-    public const string WayOut =
+    public const string RecoveryAdvice =
         "Correct the connection string, or restore the previous database. To use this database anyway, start once with Coordinator:TrustStorage = true.";
 
     /// <summary>
     /// Returns the reason why a new cluster must not be bootstrapped here, or <see langword="null"/> if there is none
     /// or the operator has overridden the check.
     /// </summary>
-    public static string? ProblemOfFounding(WitnessOptions witness, bool restores) => !restores && Find(witness).Count > 0
-        ? $"The database is empty, but the durability markers in {witness.Folder} show that this server's peers were stored before. The database was emptied or is the wrong one. {WayOut} To restore a backup, use --restore."
+    public static string? BootstrapProblem(WitnessOptions marker, bool restores) => !restores && Find(marker).Count > 0
+        ? $"The database is empty, but the durability markers in {marker.Folder} show that this server's peers were stored before. "
+            + $"The database was emptied or is the wrong one. {RecoveryAdvice} To restore a backup, use --restore."
         : null;
 
     /// <summary>
-    /// Performs the same check as <see cref="ProblemOfFounding"/> for a host in which each peer has its own database.
+    /// Performs the same check as <see cref="BootstrapProblem"/> for a host in which each peer has its own database.
     /// In that host, the durability markers are rows in the database of the Orleans grain directory.
     /// </summary>
-    public static async Task<string?> ProblemOfFoundingAsync(WitnessOptions witness, bool restores, CancellationToken cancellationToken) =>
-        !restores && !witness.TrustStorage && witness.KnowPromisesAsync is { } know && await know(cancellationToken)
-            ? $"The databases are empty, but the grain directory's database shows that peers were stored before. The databases were emptied or are the wrong ones. {WayOut} To restore a backup, use --restore."
+    public static async Task<string?> FindBootstrapProblemAsync(WitnessOptions marker, bool restores, CancellationToken cancellationToken) =>
+        !restores && !marker.TrustStorage && marker.HasPromisesAsync is { } know && await know(cancellationToken)
+            ? $"The databases are empty, but the grain directory's database shows that peers were stored before. "
+                + $"The databases were emptied or are the wrong ones. {RecoveryAdvice} To restore a backup, use --restore."
             : null;
 
     /// <summary>
     /// Returns the reason why an embedded host must not run the cluster that it found in the database. Returns
     /// <see langword="null"/> if the host has run that cluster before or has no durability markers.
     /// </summary>
-    public static string? ProblemOf(StoredCluster stored, WitnessOptions witness)
+    public static string? ProblemOf(StoredCluster stored, WitnessOptions marker)
     {
-        IReadOnlyList<Guid> earlier = Find(witness);
-        return earlier.Count == 0 || stored.Peers.Any(peer => File.Exists(WitnessFile.PathOf(witness.Folder!, peer.StorageId)))
+        IReadOnlyList<Guid> earlier = Find(marker);
+        return earlier.Count == 0 || stored.Peers.Any(peer => File.Exists(DurabilityMarkerFile.PathOf(marker.Folder!, peer.StorageId)))
             ? null
-            : $"The database contains cluster {stored.ClusterId}, but the durability markers in {witness.Folder} belong to a different cluster. {WayOut}";
+            : $"The database contains cluster {stored.ClusterId}, but the durability markers in {marker.Folder} belong to a different cluster. "
+                + $"{RecoveryAdvice}";
     }
 
     /// <summary>Returns the storage IDs of the peers that have voted or acknowledged an entry.</summary>
-    private static IReadOnlyList<Guid> Find(WitnessOptions witness) =>
-        witness.TrustStorage || witness.Folder is null || !Directory.Exists(witness.Folder)
+    private static IReadOnlyList<Guid> Find(WitnessOptions marker) =>
+        marker.TrustStorage || marker.Folder is null || !Directory.Exists(marker.Folder)
             ? []
-            : [.. Directory.EnumerateFiles(witness.Folder)
+            : [.. Directory.EnumerateFiles(marker.Folder)
                 .Select(file => Guid.TryParseExact(Path.GetFileName(file), "D", out Guid storage) ? storage : (Guid?)null)
-                .OfType<Guid>().Where(storage => HasPromised(witness.Folder, storage))];
+                .OfType<Guid>().Where(storage => HasPromised(marker.Folder, storage))];
 
     private static bool HasPromised(string folder, Guid storage)
     {
@@ -60,7 +63,7 @@ internal static class EarlierStorage
         {
             // A durability marker that records no write was left by an interrupted bootstrap. No other peer has seen
             // that storage, so it does not count.
-            return new WitnessFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
+            return new DurabilityMarkerFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
         }
         catch (CorruptRowException)
         {

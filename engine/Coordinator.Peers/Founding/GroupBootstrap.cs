@@ -13,8 +13,8 @@ using Google.Protobuf;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Creates the initial state of each group (safety rule 1). All peers of a group start from the same snapshot, which lists
-/// each peer ID with its random storage ID.
+/// Creates the initial state of each group (safety rule 1). All peers of a group start from the same snapshot, which
+/// lists each peer ID with its random storage ID.
 /// </summary>
 internal static class GroupBootstrap
 {

@@ -9,6 +9,7 @@ public sealed class GroupStartException(string message) : Exception(message)
     /// reported it.
     /// </param>
     internal static GroupStartException OtherGroups(int stored, int wanted, bool isStoredHere) => new(
-        $"The cluster was created with {stored} groups, but Coordinator:Groups is {wanted}. The number of groups cannot change, because it determines the group of each name. Set Coordinator:Groups to {stored}"
+        $"The cluster was created with {stored} groups, but Coordinator:Groups is {wanted}. The number of groups cannot change, "
+        + $"because it determines the group of each name. Set Coordinator:Groups to {stored}"
         + (isStoredHere ? ", or start with an empty database." : "."));
 }

@@ -18,14 +18,14 @@ internal static class KnownCluster
     /// if its ID matches the recorded cluster ID, if no ID is recorded, or if the operator has overridden the check.
     /// </summary>
     /// <param name="isRestored">Whether an operator restored the cluster from snapshot files.</param>
-    public static string? Problem(WitnessOptions witness, Guid stored, bool isRestored) =>
-        !witness.TrustStorage && !isRestored && witness.Folder is { } folder && Read(folder) is { } known && known != stored
-            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. {EarlierStorage.WayOut}"
+    public static string? Problem(WitnessOptions marker, Guid stored, bool isRestored) =>
+        !marker.TrustStorage && !isRestored && marker.Folder is { } folder && Read(folder) is { } known && known != stored
+            ? $"The database contains cluster {stored}, but {folder} shows that it previously contained cluster {known}. {EarlierStorage.RecoveryAdvice}"
             : null;
 
-    public static void Remember(WitnessOptions witness, Guid clusterId)
+    public static void Remember(WitnessOptions marker, Guid clusterId)
     {
-        if (witness.Folder is not { } folder || Read(folder) == clusterId)
+        if (marker.Folder is not { } folder || Read(folder) == clusterId)
             return;
         Directory.CreateDirectory(folder);
         string next = Path.Combine(folder, $"{FileName}.{Environment.ProcessId}");

@@ -15,7 +15,8 @@ internal static class RestoreAgreement
     /// </summary>
     public static string? Between(string silo, RestoreOrder? theirs, RestoreOrder? own) =>
         Difference(theirs, own) is { } differs
-            ? $"Server {silo} is set to restore {differs.Theirs}, but this server is set to restore {differs.Own}. Start all servers with the same snapshot files, --floor and --hold-back, or start all of them without these options."
+            ? $"Server {silo} is set to restore {differs.Theirs}, but this server is set to restore {differs.Own}. "
+                + $"Start all servers with the same snapshot files, --floor and --hold-back, or start all of them without these options."
             : null;
 
     /// <summary>
@@ -31,11 +32,13 @@ internal static class RestoreAgreement
         if (own is null)
         {
             return cluster.Restore is { } restore && isListed
-                ? $"Cluster {id} is being restored from snapshot files ({Describe(restore)}), and this server has not restored its part yet. Start it with --restore and the same files, --floor and --hold-back as the other servers."
+                ? $"Cluster {id} is being restored from snapshot files ({Describe(restore)}), and this server has not restored its part yet. "
+                    + $"Start it with --restore and the same files, --floor and --hold-back as the other servers."
                 : null;
         }
         return Difference(cluster.Restore, own) is { } differs
-            ? $"Cluster {id} already exists and restored {differs.Theirs}, but this server is set to restore {differs.Own}. A restore requires empty databases and the same options on all servers. If an earlier start created that cluster, start without --restore."
+            ? $"Cluster {id} already exists and restored {differs.Theirs}, but this server is set to restore {differs.Own}. "
+                + $"A restore requires empty databases and the same options on all servers. If an earlier start created that cluster, start without --restore."
             : null;
     }
 
@@ -45,7 +48,9 @@ internal static class RestoreAgreement
     /// </summary>
     /// <param name="databases">The databases that have no peers yet.</param>
     public static string Lacking(ClusterBootstrap cluster, IEnumerable<string> databases) =>
-        $"Cluster {new Guid(cluster.ClusterId.Span)} is being restored from snapshot files ({Describe(cluster.Restore)}) and has no peers yet in {string.Join(", ", databases)}. Waiting for a server that is started with --restore and the same files, --floor and --hold-back as the first server.";
+        $"Cluster {new Guid(cluster.ClusterId.Span)} is being restored from snapshot files ({Describe(cluster.Restore)}) and "
+        + $"has no peers yet in {string.Join(", ", databases)}. Waiting for a server that is started with --restore and "
+        + $"the same files, --floor and --hold-back as the first server.";
 
     /// <summary>
     /// Describes the first difference between two sets of restore options, or returns <see langword="null"/> if they

@@ -73,7 +73,8 @@ internal static class RestoredBootstrap
             return HashOf(own).Equals(state)
                 ? own
                 : throw new GroupStartException(
-                    $"Restoring the snapshot file of group {group} produced a different initial state than on the server that bootstrapped the cluster. Run the same Coordinator version on all servers.");
+                    $"Restoring the snapshot file of group {group} produced a different initial state than on the server that bootstrapped the cluster. "
+                    + $"Run the same Coordinator version on all servers.");
         })];
 
     private static NewPeer[] PeersOf(ClusterBootstrap bootstrap, int group, ClusterRestore restore) => GroupBootstrap.PeersOf(

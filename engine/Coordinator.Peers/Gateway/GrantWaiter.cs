@@ -32,12 +32,12 @@ internal sealed class GrantWaiter(
     public async Task<CommandAnswer> WaitAsync(
         Command acquire, CommandFuture future, PeerLoop? leader, long startedAt, CancellationToken abandoned)
     {
-        CommandAnswer answer = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
+        CommandAnswer response = await AwaitGrantAsync(acquire, future, leader, startedAt, abandoned);
         // The replica stopped or installed a snapshot while the request was queued for the lock. Without a request ID,
         // the caller cannot resume waiting, so cancel the queued request.
-        if (acquire.RequestId == 0 && IsLostWait(answer, future))
+        if (acquire.RequestId == 0 && IsLostWait(response, future))
             runInBackground(AbandonAsync(acquire, future));
-        return answer;
+        return response;
     }
 
     private async Task<CommandAnswer> AwaitGrantAsync(
@@ -55,11 +55,11 @@ internal sealed class GrantWaiter(
             }
             long waitUs = acquire.AcquireLock.WaitUs;
             if (waitUs <= 0)
-                return await future.Answer.WaitAsync(abandoned);
+                return await future.Response.WaitAsync(abandoned);
             TimeSpan left = TimeSpan.FromMicroseconds(waitUs) - time.GetElapsedTime(startedAt);
             try
             {
-                return await future.Answer.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, time, abandoned);
+                return await future.Response.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, time, abandoned);
             }
             catch (TimeoutException)
             {
@@ -82,7 +82,7 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            await Task.WhenAny(future.Answer, future.Queued).WaitAsync(decisionTimeout, time, abandoned);
+            await Task.WhenAny(future.Response, future.Queued).WaitAsync(decisionTimeout, time, abandoned);
             return true;
         }
         catch (TimeoutException)
@@ -99,9 +99,9 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            CommandAnswer answer = await EndWaitAsync(acquire, future, releaseIfGranted: true, stopping);
-            if (answer.Result.Outcome == Outcome.Granted)
-                await GiveBackAsync(acquire, future, answer.Result);
+            CommandAnswer response = await EndWaitAsync(acquire, future, releaseIfGranted: true, stopping);
+            if (response.Result.Outcome == Outcome.Granted)
+                await ReleaseGrantAsync(acquire, future, response.Result);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -118,9 +118,9 @@ internal sealed class GrantWaiter(
     {
         // The cancel command may have to identify the acquire request by its log index. That index is known only after
         // the request has been decided or queued.
-        await Task.WhenAny(future.Answer, future.Queued).WaitAsync(abandoned);
-        if (future.Answer.IsCompleted && !IsLostWait(await future.Answer, future))
-            return await future.Answer;
+        await Task.WhenAny(future.Response, future.Queued).WaitAsync(abandoned);
+        if (future.Response.IsCompleted && !IsLostWait(await future.Response, future))
+            return await future.Response;
         var cancel = new Command
         {
             SessionId = acquire.SessionId,
@@ -132,11 +132,11 @@ internal sealed class GrantWaiter(
         };
         while (true)
         {
-            CommandAnswer answer = await propose(cancel, abandoned);
-            if (IsDecided(answer.Result.Error))
-                return await DecidedAsync(acquire, future, answer, abandoned);
-            if (answer.Result.Error == ErrorCode.Stopping)
-                return Undecided(answer.Position);
+            CommandAnswer response = await propose(cancel, abandoned);
+            if (IsDecided(response.Result.Error))
+                return await DecidedAsync(acquire, future, response, abandoned);
+            if (response.Result.Error == ErrorCode.Stopping)
+                return Undecided(response.Position);
             await Task.Delay(CancelRetry, time, abandoned);
         }
     }
@@ -145,8 +145,8 @@ internal sealed class GrantWaiter(
     /// Returns whether the acquire request was queued and its replica then reported an unknown outcome, so that the
     /// request may still be waiting.
     /// </summary>
-    private static bool IsLostWait(CommandAnswer answer, CommandFuture future) =>
-        answer.Result.Error == ErrorCode.OutcomeUnknown && future.Answer.IsCompleted && future.Queued.IsCompleted;
+    private static bool IsLostWait(CommandAnswer response, CommandFuture future) =>
+        response.Result.Error == ErrorCode.OutcomeUnknown && future.Response.IsCompleted && future.Queued.IsCompleted;
 
     /// <summary>
     /// Calls <see cref="EndWaitAsync"/>, and reports an unknown outcome if no quorum decides within the decision
@@ -187,7 +187,7 @@ internal sealed class GrantWaiter(
             default:
                 // The cancel command found neither a queued request nor a granted lock. The acquire request therefore
                 // ended earlier, and its own response contains the outcome.
-                return await future.Answer.WaitAsync(abandoned);
+                return await future.Response.WaitAsync(abandoned);
         }
     }
 
@@ -198,7 +198,7 @@ internal sealed class GrantWaiter(
         Message = HoldingText.Of(ErrorCode.LockNotAcquired, acquire),
     };
 
-    private async Task GiveBackAsync(Command acquire, CommandFuture future, CommandResult granted)
+    private async Task ReleaseGrantAsync(Command acquire, CommandFuture future, CommandResult granted)
     {
         var back = new Command { SessionId = acquire.SessionId, Caller = acquire.Caller, Identity = acquire.Identity };
         if (granted.Holds > 0)

@@ -37,18 +37,18 @@ public partial class GroupGateway
         if (_others is null || (request.RequestCase == ClusterRequest.RequestOneofCase.Describe && _peers.Count > 0))
             return await AdministerHereAsync(request, abandoned);
         ServingPeer? leader;
-        ClusterAnswer answer;
+        ClusterAnswer response;
         do
         {
             leader = await FindLeaderAsync(origin, abandoned);
-            answer = leader is ServingPeer.Remote there
+            response = leader is ServingPeer.Remote there
                 ? await ForwardClusterRequestAsync(there.Silo, request, abandoned)
                 : await AdministerHereAsync(request, abandoned);
         }
-        while (!origin.IsForwarded && await IsForAnotherAsync(leader, answer.Error, LocateLeader, abandoned));
+        while (!origin.IsForwarded && await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
         // A silo that received a forwarded request and has no local leader cannot conclude that the quorum is lost.
         // Return NotLeader, so that the forwarding silo keeps looking for the leader.
-        return origin.IsForwarded && leader is null && answer.Error == ErrorCode.NoQuorum ? PeerAdministrator.Refused(ErrorCode.NotLeader) : answer;
+        return origin.IsForwarded && leader is null && response.Error == ErrorCode.NoQuorum ? PeerAdministrator.Rejected(ErrorCode.NotLeader) : response;
     }
 
     private async Task<ClusterAnswer> AdministerHereAsync(ClusterRequest request, CancellationToken abandoned)

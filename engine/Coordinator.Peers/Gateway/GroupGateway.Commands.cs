@@ -25,34 +25,34 @@ public partial class GroupGateway
     private async Task<CommandAnswer> ExecuteAsync(Command command, RequestOrigin origin, CancellationToken abandoned)
     {
         ServingPeer? leader;
-        CommandAnswer answer;
+        CommandAnswer response;
         do
         {
             leader = await FindLeaderAsync(origin, abandoned);
-            answer = leader switch
+            response = leader switch
             {
                 ServingPeer.Local here => await ProposeAsync(command, here.Peer, origin, abandoned),
                 ServingPeer.Remote there => await ForwardCommandAsync(there.Silo, command, abandoned),
-                _ => Refused(NoLeaderCodeFor(origin), NoLeaderText),
+                _ => Rejected(NoLeaderCodeFor(origin), NoLeaderText),
             };
         }
-        while (await IsForAnotherAsync(leader, answer.Result.Error, LocateLeader, abandoned));
-        return answer;
+        while (await ShouldRerouteAsync(leader, response.Result.Error, LocateLeader, abandoned));
+        return response;
     }
 
     private async Task<CommandAnswer> ProposeAsync(Command command, PeerLoop leader, RequestOrigin origin, CancellationToken abandoned)
     {
         var future = new CommandFuture(command);
         if (!leader.TryPost(future))
-            return Refused(FullCode, OverloadedText);
+            return Rejected(FullCode, OverloadedText);
         return command.OperationCase == Command.OperationOneofCase.AcquireLock
             ? await _grants.WaitAsync(command, future, leader, origin.StartedAt, abandoned)
-            : await future.Answer.WaitAsync(abandoned);
+            : await future.Response.WaitAsync(abandoned);
     }
 
     /// <summary>Creates the response for a command that was rejected without being proposed.</summary>
-    private CommandAnswer Refused(ErrorCode code, string message) =>
-        new() { Position = NowhereYet(), Result = new CommandResult { Error = code }, Message = message };
+    private CommandAnswer Rejected(ErrorCode code, string message) =>
+        new() { Position = EmptyPosition(), Result = new CommandResult { Error = code }, Message = message };
 
     /// <summary>
     /// Returns the error code for a missing leader. A forwarded request gets <c>NotLeader</c>, so that the forwarding
@@ -60,5 +60,5 @@ public partial class GroupGateway
     /// </summary>
     private ErrorCode NoLeaderCodeFor(RequestOrigin origin) => origin.IsForwarded ? ErrorCode.NotLeader : NoLeaderCode;
 
-    private Position NowhereYet() => new() { Group = _group };
+    private Position EmptyPosition() => new() { Group = _group };
 }

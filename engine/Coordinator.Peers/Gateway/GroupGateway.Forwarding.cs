@@ -6,8 +6,8 @@ namespace Coordinator.Grains;
 
 /// <summary>Forwards requests to the leader's silo when the leader is remote.</summary>
 /// <remarks>
-/// Invariants: a request that may have reached one silo is never sent to a second silo (safety rule 15). A forwarded request
-/// is never forwarded again.
+/// Invariants: a request that may have reached one silo is never sent to a second silo (safety rule 15). A forwarded
+/// request is never forwarded again.
 /// </remarks>
 public partial class GroupGateway
 {
@@ -27,84 +27,84 @@ public partial class GroupGateway
     internal Func<string?> Doubt { get; set; } = () => null;
 
     /// <summary>Handles a request that another silo forwarded.</summary>
-    internal async Task<ForwardedAnswer> AnswerForwardedAsync(ForwardedRequest request, CancellationToken abandoned)
+    internal async Task<ForwardedAnswer> RespondToForwardedAsync(ForwardedRequest request, CancellationToken abandoned)
     {
         RequestOrigin origin = new(_time.GetTimestamp(), IsForwarded: true);
-        var answer = new ForwardedAnswer { Last = true };
+        var response = new ForwardedAnswer { Last = true };
         switch (request.RequestCase)
         {
             case ForwardedRequest.RequestOneofCase.Command:
-                answer.Command = await ExecuteAsync(request.Command, origin, abandoned);
+                response.Command = await ExecuteAsync(request.Command, origin, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.Query:
-                answer.Query = await QueryAsync(request.Query, origin, abandoned);
+                response.Query = await QueryAsync(request.Query, origin, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.KeepAlive:
-                answer.KeepAlive = await KeepAliveAsync(request.KeepAlive, origin, abandoned);
+                response.KeepAlive = await KeepAliveAsync(request.KeepAlive, origin, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.Watch:
-                answer.WatchPage = await NextPageHereAsync(request.Watch, abandoned);
+                response.WatchPage = await NextPageHereAsync(request.Watch, abandoned);
                 break;
             case ForwardedRequest.RequestOneofCase.Cluster:
-                answer.Cluster = await AdministerAsync(request.Cluster, origin, abandoned);
+                response.Cluster = await AdministerAsync(request.Cluster, origin, abandoned);
                 break;
             default:
-                answer.Failure = new Failure
+                response.Failure = new Failure
                 {
                     Code = ErrorCode.InvalidRequest,
                     Message = $"Requests of type {request.RequestCase} cannot be forwarded.",
                 };
                 break;
         }
-        return answer;
+        return response;
     }
 
     private async Task<CommandAnswer> ForwardCommandAsync(string silo, Command command, CancellationToken abandoned)
     {
-        ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { Command = command }, abandoned);
-        CommandAnswer told = answer.Command ?? new CommandAnswer
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Command = command }, abandoned);
+        CommandAnswer reported = response.Command ?? new CommandAnswer
         {
-            Position = NowhereYet(),
-            Result = new CommandResult { Error = CodeOf(answer) },
-            Message = answer.Failure?.Message ?? "",
+            Position = EmptyPosition(),
+            Result = new CommandResult { Error = CodeOf(response) },
+            Message = response.Failure?.Message ?? "",
         };
-        told.LeaderHint = _others!.UrlOf(silo);
+        reported.LeaderHint = _others!.UrlOf(silo);
         // The remote silo is stopping and proposed nothing, so retry with the next leader.
-        if (told.Result.Error == ErrorCode.Stopping)
-            told.Result.Error = ErrorCode.NotLeader;
+        if (reported.Result.Error == ErrorCode.Stopping)
+            reported.Result.Error = ErrorCode.NotLeader;
         // This silo has already validated the command. If the leader rejects it as invalid, the leader must be running
         // an older version that does not support it.
-        if (FeatureLevels.Required(command) > FeatureLevels.First && told.Result.Error == ErrorCode.InvalidRequest)
+        if (FeatureLevels.Required(command) > FeatureLevels.First && reported.Result.Error == ErrorCode.InvalidRequest)
         {
-            told.Result.Error = ErrorCode.MemberNotUpgraded;
-            told.Message = ErrorText.Of(ErrorCode.MemberNotUpgraded);
+            reported.Result.Error = ErrorCode.MemberNotUpgraded;
+            reported.Message = ErrorText.Of(ErrorCode.MemberNotUpgraded);
         }
-        return told;
+        return reported;
     }
 
     private async Task<QueryAnswer> ForwardQueryAsync(string silo, Query query, CancellationToken abandoned)
     {
-        ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { Query = query }, abandoned);
-        QueryAnswer told = answer.Query ?? new QueryAnswer
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Query = query }, abandoned);
+        QueryAnswer reported = response.Query ?? new QueryAnswer
         {
-            Position = NowhereYet(),
-            Error = CodeOf(answer),
-            Message = answer.Failure?.Message ?? "",
+            Position = EmptyPosition(),
+            Error = CodeOf(response),
+            Message = response.Failure?.Message ?? "",
         };
         // A lost read has no side effects, so it can be retried.
-        told.Error = OrAskAgain(told.Error);
-        told.LeaderHint = _others!.UrlOf(silo);
-        return told;
+        reported.Error = MapToRetryable(reported.Error);
+        reported.LeaderHint = _others!.UrlOf(silo);
+        return reported;
     }
 
     private async Task<KeepAliveAnswer> ForwardKeepAliveAsync(string silo, SessionKeepAlive keepAlive, CancellationToken abandoned)
     {
-        ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive }, abandoned);
-        KeepAliveAnswer told =
-            answer.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(answer) };
+        ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { KeepAlive = keepAlive }, abandoned);
+        KeepAliveAnswer reported =
+            response.KeepAlive ?? new KeepAliveAnswer { SessionId = keepAlive.SessionId, Error = CodeOf(response) };
         // Keep-alives are idempotent, so a lost one can be retried.
-        told.Error = OrAskAgain(told.Error);
-        return told;
+        reported.Error = MapToRetryable(reported.Error);
+        return reported;
     }
 
     /// <summary>
@@ -123,13 +123,13 @@ public partial class GroupGateway
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
-            ForwardedAnswer answer = await _forwarder!.AskAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
+            ForwardedAnswer response = await _forwarder!.AskAsync(silo, new ForwardedRequest { Watch = watch }, either.Token);
             // If the response is lost, the watch position does not advance, so the same events are requested again.
-            return answer.WatchPage ?? new WatchPage
+            return response.WatchPage ?? new WatchPage
             {
-                Position = NowhereYet(),
-                Error = OrAskAgain(CodeOf(answer)),
-                Message = answer.Failure?.Message ?? "",
+                Position = EmptyPosition(),
+                Error = MapToRetryable(CodeOf(response)),
+                Message = response.Failure?.Message ?? "",
             };
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
@@ -140,27 +140,27 @@ public partial class GroupGateway
 
     private async Task<ClusterAnswer> ForwardClusterRequestAsync(string silo, ClusterRequest cluster, CancellationToken abandoned)
     {
-        ForwardedAnswer answer = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster }, abandoned);
-        ClusterAnswer told =
-            answer.Cluster ?? new ClusterAnswer { Error = CodeOf(answer), Message = answer.Failure?.Message ?? "" };
+        ForwardedAnswer response = await _others!.AskAsync(silo, new ForwardedRequest { Cluster = cluster }, abandoned);
+        ClusterAnswer reported =
+            response.Cluster ?? new ClusterAnswer { Error = CodeOf(response), Message = response.Failure?.Message ?? "" };
         // A leader that runs an older version rejects the request to confirm an upgrade as invalid.
-        return cluster.ConfirmUpgrade is not null && told.Error == ErrorCode.InvalidRequest
+        return cluster.ConfirmUpgrade is not null && reported.Error == ErrorCode.InvalidRequest
             ? new ClusterAnswer
             {
                 Error = ErrorCode.MemberNotUpgraded,
                 Message = "The leader's server runs an older version. Upgrade that server first.",
             }
-            : told;
+            : reported;
     }
 
-    private static ErrorCode OrAskAgain(ErrorCode code) =>
+    private static ErrorCode MapToRetryable(ErrorCode code) =>
         code is ErrorCode.OutcomeUnknown or ErrorCode.Stopping ? ErrorCode.NotLeader : code;
 
     /// <summary>
     /// Maps a forwarding failure to an error code. If there was no connection to the remote silo, the request was never
     /// sent and can be retried with another leader.
     /// </summary>
-    private static ErrorCode CodeOf(ForwardedAnswer answer) => answer.Failure?.Code switch
+    private static ErrorCode CodeOf(ForwardedAnswer response) => response.Failure?.Code switch
     {
         null => ErrorCode.OutcomeUnknown,
         ErrorCode.NoQuorum => ErrorCode.NotLeader,

@@ -9,56 +9,56 @@ public partial class GroupGateway
     private async Task<QueryAnswer> QueryAsync(Query query, RequestOrigin origin, CancellationToken abandoned)
     {
         ServingPeer? reader;
-        QueryAnswer answer;
+        QueryAnswer response;
         do
         {
             reader = query.Serializable && AnyRunning() is { } any
                 ? new ServingPeer.Local(any)
                 : await FindAsync(() => LocateReader(origin.IsForwarded), origin, abandoned);
-            answer = reader switch
+            response = reader switch
             {
                 ServingPeer.Local here => await QueryHereAsync(query, here.Peer, abandoned),
                 ServingPeer.Remote there => await ForwardQueryAsync(there.Silo, query, abandoned),
-                _ => new QueryAnswer { Position = NowhereYet(), Error = NoLeaderCodeFor(origin), Message = NoLeaderText },
+                _ => new QueryAnswer { Position = EmptyPosition(), Error = NoLeaderCodeFor(origin), Message = NoLeaderText },
             };
         }
-        while (await IsForAnotherAsync(reader, answer.Error, LocateReader, abandoned));
-        return answer;
+        while (await ShouldRerouteAsync(reader, response.Error, LocateReader, abandoned));
+        return response;
     }
 
     private async Task<QueryAnswer> QueryHereAsync(Query query, PeerLoop peer, CancellationToken abandoned)
     {
         var future = new QueryFuture(query);
         return peer.TryPost(future)
-            ? await future.Answer.WaitAsync(abandoned)
-            : new QueryAnswer { Position = NowhereYet(), Error = FullCode, Message = OverloadedText };
+            ? await future.Response.WaitAsync(abandoned)
+            : new QueryAnswer { Position = EmptyPosition(), Error = FullCode, Message = OverloadedText };
     }
 
     private async Task<KeepAliveAnswer> KeepAliveAsync(SessionKeepAlive request, RequestOrigin origin, CancellationToken abandoned)
     {
         ServingPeer? leader;
-        KeepAliveAnswer answer;
+        KeepAliveAnswer response;
         do
         {
             leader = await FindLeaderAsync(origin, abandoned);
-            answer = leader switch
+            response = leader switch
             {
                 ServingPeer.Local here => await KeepAliveHereAsync(request, here.Peer, abandoned),
                 ServingPeer.Remote there => await ForwardKeepAliveAsync(there.Silo, request, abandoned),
                 _ => new KeepAliveAnswer { SessionId = request.SessionId, Error = NoLeaderCodeFor(origin) },
             };
         }
-        while (await IsForAnotherAsync(leader, answer.Error, LocateLeader, abandoned));
-        if (answer.Error == ErrorCode.SessionNotFound)
+        while (await ShouldRerouteAsync(leader, response.Error, LocateLeader, abandoned));
+        if (response.Error == ErrorCode.SessionNotFound)
             _sessions.Ended(request.SessionId, "not found");
-        return answer;
+        return response;
     }
 
     private async Task<KeepAliveAnswer> KeepAliveHereAsync(SessionKeepAlive request, PeerLoop leader, CancellationToken abandoned)
     {
         var future = new KeepAliveFuture(request);
         return leader.TryPost(future)
-            ? await future.Answer.WaitAsync(abandoned)
+            ? await future.Response.WaitAsync(abandoned)
             : new KeepAliveAnswer { SessionId = request.SessionId, Error = FullCode };
     }
 

@@ -41,7 +41,7 @@ public partial class GroupGateway
     /// Returns whether the peer rejected the request because it is not the leader. The request was then either never
     /// proposed or is known to be lost, so a retry is safe.
     /// </summary>
-    private static bool IsWorthAnotherLeader(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Quarantined;
+    private static bool ShouldRetryOnAnotherLeader(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Quarantined;
 
     private async Task<ServingPeer?> FindAsync(Func<ServingPeer?> locate, RequestOrigin origin, CancellationToken abandoned)
     {
@@ -77,10 +77,10 @@ public partial class GroupGateway
     /// <param name="locate">
     /// Finds the peer that can serve the request now. Its argument indicates whether the request was forwarded.
     /// </param>
-    private async Task<bool> IsForAnotherAsync(
+    private async Task<bool> ShouldRerouteAsync(
         ServingPeer? asked, ErrorCode code, Func<bool, ServingPeer?> locate, CancellationToken abandoned)
     {
-        if (asked is null || !IsWorthAnotherLeader(code))
+        if (asked is null || !ShouldRetryOnAnotherLeader(code))
             return false;
         TaskCompletionSource changed = _changed;
         if (locate(false) == asked)

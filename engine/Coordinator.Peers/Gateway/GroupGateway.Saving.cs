@@ -44,7 +44,7 @@ public partial class GroupGateway
                 SaveOutcome outcome = await future.Outcome.WaitAsync(abandoned);
                 if (outcome.State is not null)
                     return saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
-                if (!await IsForAnotherAsync(target, outcome.Error, LocateReader, abandoned))
+                if (!await ShouldRerouteAsync(target, outcome.Error, LocateReader, abandoned))
                     return Unsaved(outcome.Error, outcome.Message);
             }
         }
@@ -66,7 +66,8 @@ public partial class GroupGateway
 
     private SavedGroup WhyNotHere(RequestOrigin origin) =>
         _others is not null && _peers.Count == 0
-            ? Unsaved(ErrorCode.NotLeader, $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
+            ? Unsaved(ErrorCode.NotLeader,
+                $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
         : _others?.LeadersSilo(LocalStatus()) is not null
             ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
         : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);

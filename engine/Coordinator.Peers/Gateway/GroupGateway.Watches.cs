@@ -40,12 +40,12 @@ public partial class GroupGateway
                 ServingPeer.Remote remote => await ForwardWatchAsync(remote.Silo, position.Next(), abandoned),
                 _ => null,
             };
-            if (page is null || IsWorthAnotherReplica(page.Error))
+            if (page is null || ShouldRetryOnAnotherReplica(page.Error))
             {
                 unservedSince ??= _time.GetTimestamp();
-                if (WhyNotTaken(position, unservedSince.Value) is { } refusal)
+                if (WhyNotTaken(position, unservedSince.Value) is { } rejection)
                 {
-                    yield return refusal;
+                    yield return rejection;
                     yield break;
                 }
                 turn++;
@@ -53,7 +53,7 @@ public partial class GroupGateway
                 continue;
             }
             unservedSince = null;
-            page = WatchPageSplitter.WithoutTold(page, position.Next());
+            page = WatchPageSplitter.WithoutDelivered(page, position.Next());
             position.Advance(page);
             foreach (WatchPage part in WatchPageSplitter.Split(page))
                 yield return part;
@@ -71,10 +71,10 @@ public partial class GroupGateway
             ? await NextPageAsync(peer, watch, abandoned)
             : null;
         if (page is null)
-            return new WatchPage { Position = NowhereYet(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
+            return new WatchPage { Position = EmptyPosition(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
         // Split the events into frames only if the forwarding silo can resume in the middle of a revision. An older
         // version cannot, so it is unable to receive a revision that exceeds the maximum frame size.
-        return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(page, watch)).First() : page;
+        return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(page, watch)).First() : page;
     }
 
     /// <summary>
@@ -128,7 +128,7 @@ public partial class GroupGateway
     /// Returns whether the replica has stopped or lost its leader, in which case the watch continues on another
     /// replica.
     /// </summary>
-    private static bool IsWorthAnotherReplica(ErrorCode code) => code
+    private static bool ShouldRetryOnAnotherReplica(ErrorCode code) => code
         is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined;
 
     /// <summary>
@@ -145,6 +145,6 @@ public partial class GroupGateway
         if (!isOver && ((position.HasBegun && !isElsewhere) || _time.GetElapsedTime(unservedSince) < _leaderTimeout))
             return null;
         ErrorCode code = isOver ? ErrorCode.Stopping : isElsewhere ? ErrorCode.NotLeader : ErrorCode.NoQuorum;
-        return new WatchPage { Position = NowhereYet(), Error = code, Message = NoReplicaText };
+        return new WatchPage { Position = EmptyPosition(), Error = code, Message = NoReplicaText };
     }
 }

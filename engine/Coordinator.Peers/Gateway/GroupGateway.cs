@@ -137,12 +137,12 @@ public partial class GroupGateway : IAsyncDisposable
         if (who.Operator)
             return null;
         var query = new Query { Identity = who, CheckAccess = new CheckAccess { Permission = permission } };
-        if (QueryRules.Check(query) is { } refusal)
-            return new QueryAnswer { Error = refusal.Code, Message = refusal.Message };
-        QueryAnswer answer = await QueryAsync(query, abandoned);
+        if (QueryRules.Check(query) is { } rejection)
+            return new QueryAnswer { Error = rejection.Code, Message = rejection.Message };
+        QueryAnswer response = await QueryAsync(query, abandoned);
         // The query is valid, so InvalidRequest means that the group runs an older version without access checks. Such
         // a group has no access policy, so the operation is allowed.
-        return answer.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : answer;
+        return response.Error is ErrorCode.Ok or ErrorCode.InvalidRequest ? null : response;
     }
 
     /// <summary>
@@ -159,7 +159,8 @@ public partial class GroupGateway : IAsyncDisposable
     /// <summary>Returns this silo's view of the group and its peers, for the status page.</summary>
     public virtual GroupStatus GetStatus()
     {
-        GroupStatus status = GroupDescriptions.StatusOf(GroupView.Of(_group, _peers, _others), _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
+        GroupStatus status = GroupDescriptions.StatusOf(
+            GroupView.Of(_group, _peers, _others), _others, SupportedLevels(), DescribeAbsent, Doubt() ?? Notice) with
         {
             Durability = Durability?.Invoke(),
             Database = Database?.Invoke(),
@@ -202,8 +203,8 @@ public partial class GroupGateway : IAsyncDisposable
         };
         try
         {
-            QueryAnswer answer = await QueryAsync(query, _stopping.Token);
-            if (answer.Error == ErrorCode.SessionNotFound)
+            QueryAnswer response = await QueryAsync(query, _stopping.Token);
+            if (response.Error == ErrorCode.SessionNotFound)
                 _sessions.Ended(listener.SessionId, "not found");
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

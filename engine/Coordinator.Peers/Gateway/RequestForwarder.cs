@@ -17,7 +17,7 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
     /// The timeout for a liveness probe. A healthy silo responds within this time, because the probe does not wait for
     /// any peer.
     /// </summary>
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The delay before a responsive silo is probed again.</summary>
     private static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
@@ -32,13 +32,14 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         {
             // Leadership may have changed between choosing the silo and incrementing the counter above.
             Check(silo, sent);
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Silent.Token);
+            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Unresponsive.Token);
             return await others.AskAsync(silo, request, either.Token);
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
         {
             return ForwardedAnswers.Failed(
-                ErrorCode.OutcomeUnknown, "The previous leader's server stopped responding, and another server is now the leader. The outcome of the request is unknown.");
+                ErrorCode.OutcomeUnknown,
+                "The previous leader's server stopped responding, and another server is now the leader. The outcome of the request is unknown.");
         }
         finally
         {
@@ -65,12 +66,12 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
     private async Task CheckAsync(string silo, SentTo sent)
     {
         // Probe with an empty request. Every version rejects it immediately, which shows that the silo is responsive.
-        Task<ForwardedAnswer> answer = others.AskAsync(silo, new ForwardedRequest(), sent.Silent.Token);
-        await Task.WhenAny(answer, Task.Delay(AnswerMax, time));
-        if (!answer.IsCompleted)
+        Task<ForwardedAnswer> response = others.AskAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
+        await Task.WhenAny(response, Task.Delay(MaxResponse, time));
+        if (!response.IsCompleted)
         {
             _sent.TryRemove(new KeyValuePair<string, SentTo>(silo, sent));
-            await sent.Silent.CancelAsync();
+            await sent.Unresponsive.CancelAsync();
             return;
         }
         await Task.Delay(Rest, time);
@@ -83,6 +84,6 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         public int Open;
         public bool IsChecked;
 
-        public CancellationTokenSource Silent { get; } = new();
+        public CancellationTokenSource Unresponsive { get; } = new();
     }
 }

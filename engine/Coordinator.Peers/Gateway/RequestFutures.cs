@@ -7,14 +7,14 @@ namespace Coordinator.Peers;
 /// <summary>A pending command and the task that its caller awaits.</summary>
 internal sealed class CommandFuture : CommandTicket
 {
-    private readonly TaskCompletionSource<CommandAnswer> _answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<CommandAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<long> _queued = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _measuredAt = PeerMetrics.Now(PeerMetrics.MeasuresCommands);
 
     public CommandFuture(Command command)
         : base(command, command.ToByteArray()) => AwaitsDecision = command is { AcquireLock: not null, RequestId: 0 };
 
-    public Task<CommandAnswer> Answer => _answer.Task;
+    public Task<CommandAnswer> Response => _response.Task;
 
     /// <summary>
     /// A task that completes when the acquire request joins the lock's wait queue. Its result is the log index that
@@ -28,12 +28,12 @@ internal sealed class CommandFuture : CommandTicket
         replica.Submit(this);
     }
 
-    public void SetAnswer(CommandAnswer answer)
+    public void SetResponse(CommandAnswer response)
     {
         // Measure only successful commands, because a rejected one may never have reached the log.
-        if (answer.Result.Error == ErrorCode.Ok)
+        if (response.Result.Error == ErrorCode.Ok)
             Applied();
-        _answer.TrySetResult(answer);
+        _response.TrySetResult(response);
     }
 
     public void SetQueued(long waitIndex)
@@ -55,22 +55,22 @@ internal sealed class CommandFuture : CommandTicket
 /// <summary>A pending query and the task that its caller awaits.</summary>
 internal sealed class QueryFuture(Query query) : QueryTicket(query)
 {
-    private readonly TaskCompletionSource<QueryAnswer> _answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<QueryAnswer> _response = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public Task<QueryAnswer> Answer => _answer.Task;
+    public Task<QueryAnswer> Response => _response.Task;
 
-    public void SetAnswer(QueryAnswer answer) => _answer.TrySetResult(answer);
+    public void SetResponse(QueryAnswer response) => _response.TrySetResult(response);
 }
 
 /// <summary>A pending keep-alive and the task that its caller awaits.</summary>
 internal sealed class KeepAliveFuture(SessionKeepAlive request) : KeepAliveTicket(request.SessionId, request.Identity)
 {
-    private readonly TaskCompletionSource<KeepAliveAnswer> _answer =
+    private readonly TaskCompletionSource<KeepAliveAnswer> _response =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public Task<KeepAliveAnswer> Answer => _answer.Task;
+    public Task<KeepAliveAnswer> Response => _response.Task;
 
-    public void SetAnswer(KeepAliveAnswer answer) => _answer.TrySetResult(answer);
+    public void SetResponse(KeepAliveAnswer response) => _response.TrySetResult(response);
 }
 
 /// <summary>A pending request for the next batch of watch events, and the task that its caller awaits.</summary>

@@ -12,7 +12,7 @@ internal static class WatchPageSplitter
     /// <summary>
     /// The maximum total size of the events in one part. A single event is never split, regardless of its size.
     /// </summary>
-    public const int PartBytesMax = 1024 * 1024;
+    public const int MaxPartBytes = 1024 * 1024;
 
     /// <summary>The encoding overhead of one event in a page, in bytes.</summary>
     private const int EventOverhead = 8;
@@ -24,7 +24,7 @@ internal static class WatchPageSplitter
         for (int i = 0; i < page.Events.Count; i++)
         {
             int size = page.Events[i].CalculateSize() + EventOverhead;
-            if (i > first && bytes + size > PartBytesMax)
+            if (i > first && bytes + size > MaxPartBytes)
             {
                 yield return Part(page, first, i);
                 (first, bytes) = (i, 0);
@@ -38,19 +38,19 @@ internal static class WatchPageSplitter
     /// Removes the events that the watcher has already received from a page that starts with a partially delivered
     /// revision. The original page is not modified, because it can be shared.
     /// </summary>
-    public static WatchPage WithoutTold(WatchPage page, Watch watch)
+    public static WatchPage WithoutDelivered(WatchPage page, Watch watch)
     {
         if (watch.Config is not { AfterKey.Length: > 0 } config)
             return page;
-        int told = 0;
-        while (told < page.Events.Count && page.Events[told].Entry is { } entry && entry.ModifyRevision == config.FromRevision
+        int reported = 0;
+        while (reported < page.Events.Count && page.Events[reported].Entry is { } entry && entry.ModifyRevision == config.FromRevision
             && string.CompareOrdinal(entry.Key, config.AfterKey) <= 0)
         {
-            told++;
+            reported++;
         }
-        if (told == 0)
+        if (reported == 0)
             return page;
-        return Part(page, told, page.Events.Count);
+        return Part(page, reported, page.Events.Count);
     }
 
     private static WatchPage Part(WatchPage page, int first, int end)

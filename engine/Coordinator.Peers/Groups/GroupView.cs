@@ -17,7 +17,7 @@ namespace Coordinator.Peers;
 internal sealed class GroupView
 {
     /// <summary>The maximum number of entries by which a voter can lag and still count as caught up.</summary>
-    internal const long LagMax = 10_000;
+    internal const long MaxLag = 10_000;
 
     private readonly GroupFact[] _facts;
 
@@ -184,5 +184,5 @@ internal sealed class GroupView
     }
 
     private bool HasCaughtUp(MemberFact member) => FactOf(member) is { } fact
-        && PeerStatusReport.Runs(fact) && fact.LastIndex >= CommitIndex - LagMax;
+        && PeerStatusReport.Runs(fact) && fact.LastIndex >= CommitIndex - MaxLag;
 }

@@ -169,7 +169,7 @@ internal sealed class HostedGroup : IAsyncDisposable
     {
         var future = new CommandFuture(new Command { AdvanceTime = new AdvanceTime() });
         if (Gateway.Leader() is { Status.IsReady: true } leader && leader.TryPost(future))
-            await Task.WhenAny(future.Answer, Task.Delay(limit, _time));
+            await Task.WhenAny(future.Response, Task.Delay(limit, _time));
     }
 
     /// <summary>

@@ -91,7 +91,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
                 while (_changed.TryTake(out int group))
                     busy.Add(_groups[group]);
                 busy.RemoveWhere(group => !(group.Reconcile() | _quorum.Look(group)));
-                _quorum.Tell(count);
+                _quorum.Report(count);
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)

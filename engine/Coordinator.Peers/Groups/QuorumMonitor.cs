@@ -10,10 +10,10 @@ namespace Coordinator.Peers;
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {
-    private const int NamedMax = 20;
+    private const int MaxNamed = 20;
 
     private readonly Dictionary<HostedGroup, long> _since = [];
-    private readonly HashSet<HostedGroup> _told = [];
+    private readonly HashSet<HostedGroup> _reported = [];
     private long _begun;
 
     /// <summary>Checks whether the group has a quorum.</summary>
@@ -25,7 +25,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             _since.TryAdd(group, time.GetTimestamp());
             return true;
         }
-        if (RestsAlone(group))
+        if (IsQuiescedWithoutQuorum(group))
         {
             // A linearizable read forces the leader to contact its followers and detect the loss of quorum.
             Query question = new() { GetSession = new GetSession { SessionId = 1 }, Identity = new Identity { Operator = true } };
@@ -33,7 +33,7 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
             return true;
         }
         _since.Remove(group);
-        if (_told.Remove(group) && _told.Count == 0)
+        if (_reported.Remove(group) && _reported.Count == 0)
             HostLog.QuorumRegained(log, time.GetElapsedTime(_begun));
         return false;
     }
@@ -42,32 +42,35 @@ internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
     /// Logs the groups that have newly lost their quorum. Call this method after all groups have been checked.
     /// </summary>
     /// <param name="groups">The total number of groups.</param>
-    public void Tell(int groups)
+    public void Report(int groups)
     {
         // Skip groups that have not been bootstrapped yet, whose members are unknown.
-        HostedGroup[] lost = [.. _since.Where(one => !_told.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
+        HostedGroup[] lost = [.. _since.Where(one => !_reported.Contains(one.Key) && time.GetElapsedTime(one.Value) > 2 * one.Key.Host.LeaderTimeout
             && one.Key.View().Members.Count > 0).Select(one => one.Key)];
         if (lost.Length == 0)
             return;
-        if (_told.Count == 0)
+        if (_reported.Count == 0)
             _begun = lost.Min(group => _since[group]);
-        _told.UnionWith(lost);
+        _reported.UnionWith(lost);
         string[] missing = [.. lost.SelectMany(group => FindMissing(group.View())).Distinct().Order(StringComparer.Ordinal)];
         HostLog.QuorumLost(
             log, lost.Length, groups,
-            missing.Length == 0 ? "none, but the peers do not agree on a leader" : string.Join(", ", missing.Take(NamedMax)) + (missing.Length > NamedMax ? ", …" : ""));
+            missing.Length == 0
+                ? "none, but the peers do not agree on a leader"
+                : string.Join(", ", missing.Take(MaxNamed)) + (missing.Length > MaxNamed ? ", …" : ""));
     }
 
     /// <summary>
     /// Returns whether the local leader is quiesced (idle and sending no heartbeats) while too few voters are
     /// available. Such a leader does not notice that its followers are gone and still appears to have a quorum.
     /// </summary>
-    private static bool RestsAlone(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
+    private static bool IsQuiescedWithoutQuorum(HostedGroup group) => group.Gateway.Leader()?.Status.IsQuiesced == true
         && group.View().Voters() is var (voters, caughtUp) && caughtUp * 2 <= voters;
 
     private static IEnumerable<string> FindMissing(GroupView view) =>
         from member in view.Members
         let fact = view.FactOf(member)
         where (member.Voter || member.Outgoing) && (fact is null || !PeerStatusReport.Runs(fact))
-        select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} ({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
+        select $"{(member.Silo.Length > 0 ? member.Silo : $"peer {member.PeerId}")} "
+            + $"({(fact is null ? "unreachable" : $"{fact.State}: {fact.Detail}".TrimEnd(' ', ':'))})";
 }

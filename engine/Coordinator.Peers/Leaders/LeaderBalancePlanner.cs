@@ -11,13 +11,13 @@ namespace Coordinator.Peers;
 /// </remarks>
 internal static class LeaderBalancePlanner
 {
-    private const int DifferenceMin = 2;
+    private const int MinDifference = 2;
 
     /// <summary>
     /// One pass moves at most the difference in leader counts divided by this value, because the counts of the other
     /// silos can be stale.
     /// </summary>
-    private const int PartAtOnce = 4;
+    private const int TransferDivisor = 4;
 
     /// <summary>Plans the leadership transfers of one silo.</summary>
     /// <param name="own">The silo that is planning.</param>
@@ -33,7 +33,7 @@ internal static class LeaderBalancePlanner
         // same target.
         string? giver = movable
             .Where(group => led.TryGetValue(group.Leader, out int mine)
-                && group.Silos.Any(silo => led.TryGetValue(silo, out int theirs) && mine - theirs - unknown >= DifferenceMin))
+                && group.Silos.Any(silo => led.TryGetValue(silo, out int theirs) && mine - theirs - unknown >= MinDifference))
             .Select(group => group.Leader).Distinct()
             .OrderByDescending(silo => led[silo]).ThenBy(silo => silo, StringComparer.Ordinal)
             .FirstOrDefault();
@@ -46,10 +46,10 @@ internal static class LeaderBalancePlanner
         var counts = new Dictionary<string, int>(led, StringComparer.Ordinal);
         List<MovableGroup> left = [.. movable.Where(group => group.Leader == own)];
         List<LeaderMove> steps = [];
-        for (int stepsMax = 1; steps.Count < stepsMax && Step(own, counts, unknown, left) is { } step;)
+        for (int maxSteps = 1; steps.Count < maxSteps && Step(own, counts, unknown, left) is { } step;)
         {
             if (steps.Count == 0)
-                stepsMax = Math.Max(1, step.Difference / PartAtOnce);
+                maxSteps = Math.Max(1, step.Difference / TransferDivisor);
             steps.Add(step);
             counts[own]--;
             counts[step.Silo]++;
@@ -63,7 +63,7 @@ internal static class LeaderBalancePlanner
         foreach ((string silo, int theirs) in led.OrderBy(one => one.Value).ThenBy(one => one.Key, StringComparer.Ordinal))
         {
             int difference = led[own] - theirs - unknown;
-            if (difference < DifferenceMin)
+            if (difference < MinDifference)
                 return null;
             if (left.FirstOrDefault(group => group.Silos.Contains(silo)) is { } group)
                 return new LeaderMove(group.Group, silo, difference);

@@ -18,7 +18,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
     /// The factor by which the balance is checked more often while leaders are moving. This silo may be the next one
     /// that has to move leaders.
     /// </summary>
-    private const int LooksWhileMoving = 10;
+    private const int CheckRateWhileMoving = 10;
 
     private readonly IReadOnlyList<HostedGroup> _groups;
     private readonly LeaderBalancerContext _silo;
@@ -58,7 +58,7 @@ internal sealed class LeaderBalancer : IAsyncDisposable
                 // Act only if two consecutive checks find an imbalance, so that a newly elected leader is not moved.
                 bool goesOn = now is { Plan.IsUneven: true } && before is { Plan.IsUneven: true };
                 bool isMoving = goesOn && (await MoveAsync(now!.Plan.Steps) | now.DiffersFrom(before!));
-                pause = isMoving ? _silo.Interval / LooksWhileMoving
+                pause = isMoving ? _silo.Interval / CheckRateWhileMoving
                     : goesOn ? ExponentialBackoff.GetDelay(pause, _silo.Interval, doublings: 1) : _silo.Interval;
                 before = now;
             }

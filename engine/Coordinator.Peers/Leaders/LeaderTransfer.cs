@@ -33,7 +33,7 @@ internal sealed class LeaderTransfer(
             {
                 first ??= here.Peer;
                 if (Target(here, wanted) is not { } target)
-                    return Refusal(here, wanted);
+                    return Rejection(here, wanted);
                 here.Post(replica => replica.TransferLeadership(target));
             }
             if (time.GetElapsedTime(startedAt) >= limit)
@@ -67,22 +67,23 @@ internal sealed class LeaderTransfer(
             .FirstOrDefault();
     }
 
-    private ClusterAnswer Refusal(PeerLoop leader, PeerId wanted)
+    private ClusterAnswer Rejection(PeerLoop leader, PeerId wanted)
     {
         GroupMembership membership = leader.Status.Membership;
         if (wanted.IsNone)
-            return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, "Leadership cannot be transferred because no other voter is running.");
+            return PeerAdministrator.Rejected(ErrorCode.PeerChangeRefused, "Leadership cannot be transferred because no other voter is running.");
         if (membership.Find(wanted) is not { } peer)
-            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"Peer {wanted} is not a member of the group.");
+            return PeerAdministrator.Rejected(ErrorCode.PeerNotFound, $"Peer {wanted} is not a member of the group.");
         if (!membership.ConfState.Voters.Contains(wanted))
-            return PeerAdministrator.Refused(ErrorCode.PeerNotFound, $"Peer {wanted} cannot become the leader because it is a learner.");
+            return PeerAdministrator.Rejected(ErrorCode.PeerNotFound, $"Peer {wanted} cannot become the leader because it is a learner.");
         string state = view().FactOf(peer)?.State ?? "unreachable";
-        return PeerAdministrator.Refused(ErrorCode.PeerChangeRefused, $"Peer {wanted} cannot become the leader because it is {state}.");
+        return PeerAdministrator.Rejected(ErrorCode.PeerChangeRefused, $"Peer {wanted} cannot become the leader because it is {state}.");
     }
 
     private static ClusterAnswer TooLate(PeerId wanted, PeerId leader) => leader.IsNone
-        ? PeerAdministrator.Refused(ErrorCode.NoQuorum, "The group currently has no leader.")
-        : PeerAdministrator.Refused(
+        ? PeerAdministrator.Rejected(ErrorCode.NoQuorum, "The group currently has no leader.")
+        : PeerAdministrator.Rejected(
             ErrorCode.OutcomeUnknown,
-            $"{(wanted.IsNone ? "Another peer" : $"Peer {wanted}")} did not become the leader in time, and peer {leader} is the leader now. The transfer may still complete.");
+            $"{(wanted.IsNone ? "Another peer" : $"Peer {wanted}")} did not become the leader in time, and peer {leader} is the leader now. "
+            + $"The transfer may still complete.");
 }

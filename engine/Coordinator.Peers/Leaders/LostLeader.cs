@@ -13,7 +13,7 @@ namespace Coordinator.Peers;
 internal static class LostLeader
 {
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(150);
-    private static readonly TimeSpan JitterMax = TimeSpan.FromMilliseconds(30);
+    private static readonly TimeSpan MaxJitter = TimeSpan.FromMilliseconds(30);
 
     /// <summary>Makes the follower forget the leader, and schedules its campaign.</summary>
     /// <param name="isUp">Returns whether a member is running and can therefore also campaign.</param>
@@ -26,7 +26,7 @@ internal static class LostLeader
         int before = status.Membership.Peers.Count(other => other.Id != leader && other.Id != follower.Peer
             && TurnOf(other.Id, follower, status) < TurnOf(follower.Peer, follower, status)
             && status.Membership.ConfState.Voters.Contains(other.Id) && isUp(other));
-        _ = CampaignAsync(follower, (Turn * before) + (JitterMax * Random.Shared.NextDouble()), time);
+        _ = CampaignAsync(follower, (Turn * before) + (MaxJitter * Random.Shared.NextDouble()), time);
     }
 
     private static int TurnOf(PeerId peer, PeerLoop follower, ReplicaStatus status) =>

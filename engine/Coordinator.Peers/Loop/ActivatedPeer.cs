@@ -12,5 +12,5 @@ namespace Coordinator.Peers;
 /// The record of earlier writes, read before the activation. The storage is compared with it to detect a database
 /// rollback before the peer participates in its group.
 /// </param>
-/// <param name="Witness">The durability marker to update, or <see langword="null"/> if there is none.</param>
-internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IWitness? Witness);
+/// <param name="DurabilityMarker">The durability marker to update, or <see langword="null"/> if there is none.</param>
+internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IDurabilityMarker? DurabilityMarker);

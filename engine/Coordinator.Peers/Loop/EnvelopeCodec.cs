@@ -57,7 +57,7 @@ public static class EnvelopeCodec
             CheckHash = envelope.Report.CheckHash,
             PromisedWriteSeq = envelope.PromisedWriteSeq,
             AtRest = envelope.AtRest,
-            StorageSeen = envelope.StorageAnswer is { } answer ? ToWire(answer) : null,
+            StorageSeen = envelope.StorageAnswer is { } response ? ToWire(response) : null,
             Message = ToWire(envelope.Message, envelope.ClockUs, withSnapshotData),
         };
     }
@@ -88,11 +88,11 @@ public static class EnvelopeCodec
         return wire;
     }
 
-    private static StorageSeen ToWire(StorageAnswer answer)
+    private static StorageSeen ToWire(StorageAnswer response)
     {
-        StorageSeen seen = new() { Epoch = answer.Epoch, WriteSeq = answer.WriteSeq, AppliedIndex = answer.AppliedIndex };
-        seen.Voters.AddRange(answer.Voters.Select(peer => peer.Value));
-        seen.VotersOutgoing.AddRange(answer.VotersOutgoing.Select(peer => peer.Value));
+        StorageSeen seen = new() { Epoch = response.Epoch, WriteSeq = response.WriteSeq, AppliedIndex = response.AppliedIndex };
+        seen.Voters.AddRange(response.Voters.Select(peer => peer.Value));
+        seen.VotersOutgoing.AddRange(response.VotersOutgoing.Select(peer => peer.Value));
         return seen;
     }
 

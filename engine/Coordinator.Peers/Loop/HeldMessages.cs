@@ -28,7 +28,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
     /// The number of consecutive follow-up messages that must arrive within <see cref="HoldTime"/> before any message
     /// is delayed. Isolated writes are therefore never delayed.
     /// </summary>
-    internal const int SeriesMin = 8;
+    internal const int MinSeries = 8;
 
     private readonly Dictionary<PeerId, Receiver> _receivers = [];
     private ITimer? _timer;
@@ -52,7 +52,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         }
         if (type == receiver.Type && receiver.Since is { } since)
         {
-            receiver.Series = time.GetElapsedTime(since) < HoldTime ? Math.Min(receiver.Series + 1, SeriesMin) : 0;
+            receiver.Series = time.GetElapsedTime(since) < HoldTime ? Math.Min(receiver.Series + 1, MinSeries) : 0;
             (receiver.Held, receiver.Since) = (null, null);
         }
         send(envelope);
@@ -67,7 +67,7 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
         {
             if (receiver.Held is null)
                 continue;
-            if (receiver.Series < SeriesMin || time.GetElapsedTime(receiver.Since!.Value) >= HoldTime)
+            if (receiver.Series < MinSeries || time.GetElapsedTime(receiver.Since!.Value) >= HoldTime)
                 Release(receiver);
             else
                 SetTimer();

@@ -21,10 +21,10 @@ internal static class PeerActivation
         TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
         // Read the durability marker before activating, so that it describes only earlier activations.
-        IWitness? witness = options.Of(key, storageId);
-        StorageWitness? known = await ReadAsync(key, witness, log, cancellationToken);
+        IDurabilityMarker? marker = options.Of(key, storageId);
+        StorageWitness? known = await ReadAsync(key, marker, log, cancellationToken);
         if (options is { Renews: true, TrustStorage: false } && known is { Moment.Origin: 0, Verdict: null })
-            known = await CheckForRestoreAsync(key, known, witness!, database, time, log, cancellationToken);
+            known = await CheckForRestoreAsync(key, known, marker!, database, time, log, cancellationToken);
         var evidence = new StorageEvidence(known)
         {
             IsTrusted = options.TrustStorage,
@@ -49,9 +49,9 @@ internal static class PeerActivation
                         await ForgetAsync(key, storageId, options, log, cancellationToken);
                         // Create a new durability marker object. The old object has cached the deleted values and would
                         // skip writing them again.
-                        witness = options.Of(key, storageId);
+                        marker = options.Of(key, storageId);
                     }
-                    return new ActivatedPeer(activated.Peer, evidence, witness);
+                    return new ActivatedPeer(activated.Peer, evidence, marker);
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
                     await Task.Delay(Retry, time, cancellationToken);
@@ -59,11 +59,11 @@ internal static class PeerActivation
                 case ActivationResult.Corrupt corrupt:
                     // The peer runs only to report the corrupt row. It does not participate in the group and must be
                     // replaced.
-                    return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, witness);
+                    return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, marker);
                 case ActivationResult.Missing:
                     throw new GroupStartException($"Peer {key} was not found in its database.");
-                case var refused:
-                    throw new GroupStartException($"Peer {key} cannot be activated: {refused}");
+                case var rejected:
+                    throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
             }
         }
     }
@@ -74,7 +74,7 @@ internal static class PeerActivation
     /// first written to the marker.
     /// </summary>
     private static async Task<StorageWitness> CheckForRestoreAsync(
-        PeerKey key, StorageWitness known, IWitness witness, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
+        PeerKey key, StorageWitness known, IDurabilityMarker marker, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -83,7 +83,7 @@ internal static class PeerActivation
                 if (!await database.IsUnusedRestoreAsync(key, cancellationToken))
                     return known;
                 StorageWitness restored = known with { Verdict = StorageRenewal.Copied };
-                await witness.WriteAsync(restored, cancellationToken);
+                await marker.WriteAsync(restored, cancellationToken);
                 return restored;
             }
             catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
@@ -135,8 +135,8 @@ internal static class PeerActivation
     public static async Task PrepareAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)
     {
-        if (options.Of(key, storageId) is { } witness)
-            await witness.PrepareAsync(await database.ReadMomentAsync(cancellationToken), cancellationToken);
+        if (options.Of(key, storageId) is { } marker)
+            await marker.PrepareAsync(await database.ReadMomentAsync(cancellationToken), cancellationToken);
     }
 
     /// <summary>
@@ -161,8 +161,8 @@ internal static class PeerActivation
     {
         try
         {
-            if (options.Of(key, storageId) is { } witness)
-                await witness.DeleteAsync(cancellationToken);
+            if (options.Of(key, storageId) is { } marker)
+                await marker.DeleteAsync(cancellationToken);
         }
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
@@ -175,13 +175,13 @@ internal static class PeerActivation
     /// whether its database was rolled back.
     /// </summary>
     private static async Task<StorageWitness?> ReadAsync(
-        PeerKey key, IWitness? witness, ILogger log, CancellationToken cancellationToken)
+        PeerKey key, IDurabilityMarker? marker, ILogger log, CancellationToken cancellationToken)
     {
-        if (witness is null)
+        if (marker is null)
             return null;
         try
         {
-            return await witness.ReadAsync(cancellationToken);
+            return await marker.ReadAsync(cancellationToken);
         }
         catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
         {

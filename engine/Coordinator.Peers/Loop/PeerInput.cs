@@ -42,7 +42,7 @@ internal abstract record PeerInput
 
     internal sealed record Reactivated(LoadedPeer Loaded) : PeerInput;
 
-    internal sealed record WitnessRecorded(StorageMark Mark) : PeerInput;
+    internal sealed record DurabilityMarkerRecorded(StorageMark Mark) : PeerInput;
 
     internal sealed record WentBack(string Why) : PeerInput;
 

@@ -28,20 +28,20 @@ public sealed class PeerLoop : IAsyncDisposable
     internal const string HasLeft = "It has left the group.";
 
     /// <summary>The maximum number of requests in the inbox. Further requests are rejected as overloaded.</summary>
-    internal const int RequestsMax = 16_384;
+    internal const int MaxRequests = 16_384;
 
     /// <summary>
     /// The maximum number of Raft messages in the inbox. Further messages are dropped, as on a congested network.
     /// </summary>
-    internal const int MessagesMax = 16_384;
+    internal const int MaxMessages = 16_384;
 
     /// <summary>
     /// The maximum number of inputs that one loop iteration processes, so that a flood of inputs does not delay the
     /// responses to earlier ones.
     /// </summary>
-    private const int BatchMax = 8_192;
+    private const int MaxBatch = 8_192;
 
-    private static readonly TimeSpan RollbackTold = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RollbackLogInterval = TimeSpan.FromMinutes(1);
 
     private readonly Channel<PeerInput> _inbox = Channel.CreateUnbounded<PeerInput>(
         new UnboundedChannelOptions { SingleReader = true });
@@ -66,7 +66,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// The timestamp at which the peer last logged that a caller has seen a higher log index than the group has. That
     /// message is rate-limited, because any client can send an arbitrary index.
     /// </summary>
-    private long? _rollbackToldAt;
+    private long? _rollbackLoggedAt;
     private volatile ReplicaStatus _status;
 
     /// <param name="send">Sends an envelope to another peer on a best-effort basis. Must not block.</param>
@@ -86,7 +86,7 @@ public sealed class PeerLoop : IAsyncDisposable
         Database = database;
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.Witness, owner, input => _inbox.Writer.TryWrite(input), time, log);
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, input => _inbox.Writer.TryWrite(input), time, log);
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
@@ -138,7 +138,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     internal bool TryPost(Envelope envelope)
     {
-        if (Interlocked.Increment(ref _messages) <= MessagesMax && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
+        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
             return true;
         Interlocked.Decrement(ref _messages);
         return false;
@@ -185,7 +185,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)
     {
-        if (Interlocked.Increment(ref _requests) <= RequestsMax
+        if (Interlocked.Increment(ref _requests) <= MaxRequests
             && _inbox.Writer.TryWrite(new PeerInput.Request<TFuture>(future, submit)))
         {
             return true;
@@ -223,7 +223,7 @@ public sealed class PeerLoop : IAsyncDisposable
     private void Turn()
     {
         _replica.BeginTurn(NowUs(), _time.GetUtcNow().ToUnixTimeMilliseconds());
-        for (int count = 0; count < BatchMax && _inbox.Reader.TryRead(out PeerInput? input); count++)
+        for (int count = 0; count < MaxBatch && _inbox.Reader.TryRead(out PeerInput? input); count++)
             Feed(input);
         Execute(_replica.EndTurn());
         // An idle replica needs no timer ticks. Checking after each iteration is enough, because any input that wakes
@@ -264,7 +264,7 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
                 break;
-            case PeerInput.WitnessRecorded recorded:
+            case PeerInput.DurabilityMarkerRecorded recorded:
                 _replica.WitnessRecorded(recorded.Mark);
                 break;
             case PeerInput.WentBack wentBack:
@@ -291,23 +291,23 @@ public sealed class PeerLoop : IAsyncDisposable
         _status = _replica.GetStatus();
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as CommandFuture)?.SetQueued(waitIndex);
-        foreach ((CommandTicket ticket, CommandAnswer answer) in effects.Completed)
-            (ticket as CommandFuture)?.SetAnswer(answer);
-        foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
-            ((QueryFuture)ticket).SetAnswer(answer);
+        foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
+            (ticket as CommandFuture)?.SetResponse(response);
+        foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
+            ((QueryFuture)ticket).SetResponse(response);
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
             ((WatchFuture)ticket).SetPage(page);
         foreach ((SaveTicket ticket, SaveOutcome outcome) in effects.Saved)
             ((SaveFuture)ticket).SetOutcome(outcome);
-        foreach ((KeepAliveTicket ticket, KeepAliveAnswer answer) in effects.KeptAlive)
-            ((KeepAliveFuture)ticket).SetAnswer(answer);
+        foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
+            ((KeepAliveFuture)ticket).SetResponse(response);
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
         foreach (ReplicaWarning warning in effects.Warnings)
             HostLog.Warn(_log, Key.ToString(), warning);
-        if (effects.WitnessedIndex != 0 && (_rollbackToldAt is not { } told || _time.GetElapsedTime(told) > RollbackTold))
+        if (effects.WitnessedIndex != 0 && (_rollbackLoggedAt is not { } reported || _time.GetElapsedTime(reported) > RollbackLogInterval))
         {
-            _rollbackToldAt = _time.GetTimestamp();
+            _rollbackLoggedAt = _time.GetTimestamp();
             HostLog.CallerHasSeenMore(_log, Key.Group, effects.WitnessedIndex, _status.AppliedIndex);
         }
         if (effects.WentBack is { } why && !IsToBeRenewed)

@@ -15,11 +15,11 @@ namespace Coordinator.Peers;
 /// by posting an input, even if that input stops the peer.
 /// </remarks>
 internal sealed class PeerStorageWorker(
-    PeerKey key, PeerDatabase database, IWitness? witness, string owner, Action<PeerInput> post, TimeProvider time,
+    PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
     ILogger log)
     : IAsyncDisposable
 {
-    private static readonly TimeSpan RetryMin = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan MinRetry = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stopping = new();
     private Task _write = Task.CompletedTask;
@@ -87,7 +87,7 @@ internal sealed class PeerStorageWorker(
         // The replica retries a failed epoch read immediately, and the read fails immediately if the database did not
         // pass its health check. The delay prevents a busy loop.
         if (reading is null)
-            await Task.Delay(RetryMin, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(MinRetry, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         post(new PeerInput.EpochRead(epoch, reading is not null, reading?.EpochOf(key)));
     }
 
@@ -112,12 +112,12 @@ internal sealed class PeerStorageWorker(
         {
             try
             {
-                StorageMark held = witness is null ? record.Mark : await witness.WriteAsync(record, _stopping.Token);
+                StorageMark held = marker is null ? record.Mark : await marker.WriteAsync(record, _stopping.Token);
                 // If the stored marker is ahead of this activation, report that conflict first. The replica starts to
                 // participate in its group as soon as it learns that the marker was written.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
-                post(new PeerInput.WitnessRecorded(record.Mark));
+                post(new PeerInput.DurabilityMarkerRecorded(record.Mark));
                 return;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -144,7 +144,7 @@ internal sealed class PeerStorageWorker(
     {
         EpochReading? reading;
         while ((reading = await database.ReadEpochsAsync()) is null)
-            await Task.Delay(RetryMin, time, _stopping.Token);
+            await Task.Delay(MinRetry, time, _stopping.Token);
         return reading.EpochOf(key) switch
         {
             null => Missing(),
@@ -216,10 +216,11 @@ internal sealed class PeerStorageWorker(
     }
 
     private static PeerInput.Halt TakenOver(long epoch) => new(
-        ServiceState.Stopped, $"Activation {epoch} has taken over this peer, which means that another server uses the same database. Stop one of the two servers.");
+        ServiceState.Stopped,
+        $"Activation {epoch} has taken over this peer, which means that another server uses the same database. Stop one of the two servers.");
 
     private static PeerInput.Halt Missing() => new(
         ServiceState.Quarantined, "The peer's row is missing from the database. The peer must be replaced by one with a new ID.");
 
-    public static ExponentialBackoff CreateBackoff() => new(RetryMin, TimeSpan.FromSeconds(2));
+    public static ExponentialBackoff CreateBackoff() => new(MinRetry, TimeSpan.FromSeconds(2));
 }

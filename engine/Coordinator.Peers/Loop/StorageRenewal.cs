@@ -30,16 +30,16 @@ internal static class StorageRenewal
     /// An upper bound on the number of log entries that the database can have lost. Log indexes start at the current
     /// time in microseconds, so skipping this many indexes corresponds to less than one hour.
     /// </summary>
-    private const long LostEntriesMax = 1_000_000_000;
+    private const long MaxLostEntries = 1_000_000_000;
 
     /// <summary>An upper bound on the number of Raft terms that the database can have lost.</summary>
-    private const long LostTermsMax = 1_000_000;
+    private const long MaxLostTerms = 1_000_000;
 
     /// <summary>
     /// The minimum grace period after data loss, during which no locks are granted. A lost session or lease may have
     /// had a longer TTL than any that remains in the database.
     /// </summary>
-    private static readonly TimeSpan HoldBackMin = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinHoldBack = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// Returns the reason why stored data may be missing, or <see langword="null"/> if the database's history is
@@ -82,12 +82,12 @@ internal static class StorageRenewal
         GroupMembership membership = state.Membership;
         if (membership.Peers is not [var peer] || peer.Id != loaded.Key.Peer)
             return null;
-        long start = Math.Max(now.ToUnixTimeMilliseconds() * 1000, Math.Max(state.AppliedIndex, state.Revision) + LostEntriesMax);
-        Term term = new(loaded.HardState.Term.Value + LostTermsMax);
+        long start = Math.Max(now.ToUnixTimeMilliseconds() * 1000, Math.Max(state.AppliedIndex, state.Revision) + MaxLostEntries);
+        Term term = new(loaded.HardState.Term.Value + MaxLostTerms);
         // Use a new storage ID, so that the durability markers of the old storage no longer apply.
         Guid storageId = GroupBootstrap.RandomId();
         long holdBackUs = Math.Max(
-            isUpgrade ? StateContents.Of(state).RemainingHoldUs : LongestHoldUs(state, loaded.Entries), (long)HoldBackMin.TotalMicroseconds);
+            isUpgrade ? StateContents.Of(state).RemainingHoldUs : LongestHoldUs(state, loaded.Entries), (long)MinHoldBack.TotalMicroseconds);
         membership = membership with { Peers = [peer with { StorageId = storageId }] };
         CoordinationState renewed = isUpgrade
             ? RestoredState.WithHistory(state, membership, start, term, holdBackUs)

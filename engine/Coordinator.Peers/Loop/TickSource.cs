@@ -17,9 +17,9 @@ public sealed class TickSource
     private readonly TimeProvider _time;
     private readonly TimeSpan _period;
     private readonly HashSet<Action> _wanted = [];
-    private Action[]? _told;
+    private Action[]? _reported;
     private ITimer? _timer;
-    private int _isTelling;
+    private int _isTicking;
 
     private TickSource(TimeProvider time, TimeSpan period)
     {
@@ -49,7 +49,7 @@ public sealed class TickSource
         {
             if (!_wanted.Add(tick))
                 return;
-            _told = null;
+            _reported = null;
             // Do not capture the execution context of the request that happened to wake a group.
             using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
             _timer ??= _time.CreateTimer(_ => Tick(), null, _period, _period);
@@ -62,7 +62,7 @@ public sealed class TickSource
         {
             if (!_wanted.Remove(tick))
                 return;
-            _told = null;
+            _reported = null;
             if (_wanted.Count > 0)
                 return;
             _timer?.Dispose();
@@ -73,13 +73,13 @@ public sealed class TickSource
     private void Tick()
     {
         // The timer does not wait for the previous callback, so skip a tick that would overlap it.
-        if (Interlocked.Exchange(ref _isTelling, 1) != 0)
+        if (Interlocked.Exchange(ref _isTicking, 1) != 0)
             return;
-        Action[] told;
+        Action[] reported;
         lock (_lock)
-            told = _told ??= [.. _wanted];
-        foreach (Action tick in told)
+            reported = _reported ??= [.. _wanted];
+        foreach (Action tick in reported)
             tick();
-        Volatile.Write(ref _isTelling, 0);
+        Volatile.Write(ref _isTicking, 0);
     }
 }

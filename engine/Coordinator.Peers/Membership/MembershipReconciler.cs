@@ -221,7 +221,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
 
     private async Task ReplaceAsync(ReplicaStatus leader, PeerRecord lost)
     {
-        ClusterAnswer answer = await _adder.AddAsync(
+        ClusterAnswer response = await _adder.AddAsync(
             new GrowGroup
             {
                 Nonce = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes)),
@@ -229,8 +229,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
                 Replaces = lost.Id.Value,
             },
             _stopping.Token);
-        if (answer.Error == ErrorCode.Ok)
-            HostLog.PeerLost(_log, _group.KeyOf(lost.Id), answer.PeerId);
+        if (response.Error == ErrorCode.Ok)
+            HostLog.PeerLost(_log, _group.KeyOf(lost.Id), response.PeerId);
     }
 
     /// <summary>
@@ -244,7 +244,7 @@ internal sealed class MembershipReconciler : IAsyncDisposable
             Caller = _group.Host.Caller,
             ChangePeers = new ChangePeers { Changes = { changes } },
         };
-        CommandAnswer answer = await _group.Gateway.ExecuteHereAsync(command, _stopping.Token);
-        return answer.Result.Error == ErrorCode.Ok;
+        CommandAnswer response = await _group.Gateway.ExecuteHereAsync(command, _stopping.Token);
+        return response.Result.Error == ErrorCode.Ok;
     }
 }

@@ -20,13 +20,13 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     public async Task<ClusterAnswer> AddAsync(GrowGroup request, CancellationToken cancellationToken)
     {
         if (await group.SettledLeaderAsync(cancellationToken) is not { } leader)
-            return PeerAdministrator.NobodyLeads(group);
+            return PeerAdministrator.NoLeaderResponse(group);
         GroupMembership membership = leader.Membership;
         string? earlier = LocationOf(request.Nonce, membership);
         string location = request.Silo.Length > 0 ? request.Silo
             : earlier ?? group.Host.DefaultLocation(membership, new PeerId(request.Replaces));
         if (earlier is not null && earlier != location)
-            return PeerAdministrator.Refused(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
+            return PeerAdministrator.Rejected(ErrorCode.RequestMismatch, $"The nonce was already used to add a peer at {earlier}.");
         if (location.Length == 0 && request.Replaces > 0)
             return NoVoter(request.Replaces);
         if (group.Host.WhyUnusable(location) is { } unusable)
@@ -37,14 +37,14 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             StaysLearner = request.Learner,
             Replaces = request.Replaces,
         };
-        ClusterAnswer? refusal = Refusal(request, membership, location);
+        ClusterAnswer? rejection = Rejection(request, membership, location);
         // If this nonce has already created a peer, return that peer even if the request would be rejected now.
         PeerMade made = await group.Host.MakeAsync(
-            location, refusal is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
+            location, rejection is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
         if (made.Error != ErrorCode.Ok)
-            return PeerAdministrator.Refused(made.Error, made.Message);
+            return PeerAdministrator.Rejected(made.Error, made.Message);
         if (made.PeerId == 0)
-            return refusal!;
+            return rejection!;
         return await SettleAsync(
             new PeerRecord(
                 new PeerId(made.PeerId), new Guid(made.StorageId.Span), made.Silo.Length > 0 ? made.Silo : location),
@@ -67,10 +67,10 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         var change = new ChangePeers { Changes = { new PeerChange { Add = add } } };
         // Do not forward the command. If the leader has moved to another silo, that leader discovers the new peer and
         // adds it automatically.
-        CommandAnswer answer = await group.Gateway.ExecuteHereAsync(
+        CommandAnswer response = await group.Gateway.ExecuteHereAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, cancellationToken);
-        if (answer.Result.Error != ErrorCode.Ok)
-            return PeerAdministrator.Refused(answer.Result.Error, answer.Message);
+        if (response.Result.Error != ErrorCode.Ok)
+            return PeerAdministrator.Rejected(response.Result.Error, response.Message);
         HostLog.PeerJoins(log, group.KeyOf(peer.Id));
         return new ClusterAnswer { PeerId = peer.Id.Value };
     }
@@ -87,30 +87,30 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
         return membership.Find(id)?.Silo ?? group.Host.LocationOf(id);
     }
 
-    private static ClusterAnswer NoVoter(long replaced) => PeerAdministrator.Refused(
+    private static ClusterAnswer NoVoter(long replaced) => PeerAdministrator.Rejected(
         ErrorCode.PeerNotFound, $"Peer {replaced} cannot be replaced because it is not a voter of the group.");
 
     /// <summary>Returns the reason why the peer cannot be added, or <see langword="null"/> if it can.</summary>
-    private ClusterAnswer? Refusal(GrowGroup request, GroupMembership membership, string location)
+    private ClusterAnswer? Rejection(GrowGroup request, GroupMembership membership, string location)
     {
         if (membership.ConfState.VotersOutgoing.Count > 0)
-            return PeerAdministrator.Refused(ErrorCode.PeerChangeInProgress);
+            return PeerAdministrator.Rejected(ErrorCode.PeerChangeInProgress);
         var replaced = new PeerId(request.Replaces);
         if (!replaced.IsNone && !membership.ConfState.Voters.Contains(replaced))
             return NoVoter(request.Replaces);
         if (!replaced.IsNone && group.View().Facts.FirstOrDefault(fact => fact.Purpose?.Replaces == replaced.Value) is { } other)
-            return PeerAdministrator.Refused(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is already replacing peer {replaced}.");
+            return PeerAdministrator.Rejected(ErrorCode.PeerChangeInProgress, $"Peer {other.PeerId} is already replacing peer {replaced}.");
         foreach (PeerRecord peer in membership.Peers)
         {
             if (!group.Host.IsAlone && peer.Silo == location && peer.Id != replaced)
             {
-                return PeerAdministrator.Refused(
+                return PeerAdministrator.Rejected(
                     ErrorCode.PeerChangeRefused,
                     $"{group.Host.TitleOf(location)} already has peer {peer.Id} and can have only one peer per group. Use \"replaces\" to replace that peer.");
             }
         }
         return membership.Peers.Count >= Limits.PeersPerGroupMax
-            ? PeerAdministrator.Refused(
+            ? PeerAdministrator.Rejected(
                 ErrorCode.PeerChangeRefused, $"The group already has the maximum of {membership.Peers.Count} peers.")
             : null;
     }
@@ -124,19 +124,20 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             return new ClusterAnswer { PeerId = peer.Id.Value };
         if (peer.Id < membership.NextPeerId)
         {
-            return PeerAdministrator.Refused(
+            return PeerAdministrator.Rejected(
                 ErrorCode.PeerChangeRefused, $"The nonce was already used for peer {peer.Id}, which is not a member of the group. Use a new nonce.");
         }
-        ClusterAnswer answer = await ProposeAsync(peer, cancellationToken);
-        return answer.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Quarantined or ErrorCode.Stopping
-            ? NotYet(peer, answer.Message)
-            : answer;
+        ClusterAnswer response = await ProposeAsync(peer, cancellationToken);
+        return response.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Overloaded or ErrorCode.Quarantined or ErrorCode.Stopping
+            ? NotYet(peer, response.Message)
+            : response;
     }
 
     /// <summary>
     /// Creates the response for a peer that was created but is not a member yet. The outcome is reported as unknown
     /// instead of rejected, because the leader will try again to add the peer.
     /// </summary>
-    private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Refused(
-        ErrorCode.OutcomeUnknown, $"Peer {peer.Id} was created but has not joined the group yet. It may still join automatically. Retry with the same nonce. {why}");
+    private static ClusterAnswer NotYet(PeerRecord peer, string why) => PeerAdministrator.Rejected(
+        ErrorCode.OutcomeUnknown,
+        $"Peer {peer.Id} was created but has not joined the group yet. It may still join automatically. Retry with the same nonce. {why}");
 }

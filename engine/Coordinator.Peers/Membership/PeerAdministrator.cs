@@ -19,7 +19,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     /// How long to wait for up-to-date status reports from the other silos. The reports lag slightly, for example right
     /// after the last silo was upgraded.
     /// </summary>
-    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan NewsInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly LeaderTransfer _transfer = group.TransferLeader(group.Host.LeaderTimeout);
@@ -34,7 +34,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         // Reject the request if the leader is not local, so that the calling gateway looks for the leader. The embedded
         // host skips this check, because its leader is always local or about to be elected.
         if (!group.Host.IsAlone && group.Gateway.Leader() is null)
-            return Refused(group.Gateway.IsReady ? ErrorCode.NotLeader : ErrorCode.NoQuorum);
+            return Rejected(group.Gateway.IsReady ? ErrorCode.NotLeader : ErrorCode.NoQuorum);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _stopping.Token);
         try
         {
@@ -50,13 +50,13 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
                     await ConfirmAsync(request.ConfirmUpgrade.Level, either.Token),
                 ClusterRequest.RequestOneofCase.ReportInstance => OfInstances(table => table.Take(request.ReportInstance, Term(), NowMs())),
                 ClusterRequest.RequestOneofCase.FindInstances => OfInstances(table => table.Find(request.FindInstances, Term(), NowMs())),
-                _ => Refused(ErrorCode.InvalidRequest, "The request type is not supported by this version."),
+                _ => Rejected(ErrorCode.InvalidRequest, "The request type is not supported by this version."),
             };
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested && !abandoned.IsCancellationRequested)
         {
             // The change may already have been proposed.
-            return Refused(
+            return Rejected(
                 ErrorCode.OutcomeUnknown, "The server is stopping, and the outcome of the request is unknown. It is safe to retry.");
         }
     }
@@ -74,7 +74,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         // Rollouts require this feature level. Below it, a silo that runs an older version could store a secret value
         // of a rollout unencrypted.
         if (group.View().FeatureLevel < FeatureLevels.Releases)
-            return Refused(ErrorCode.MemberNotUpgraded);
+            return Rejected(ErrorCode.MemberNotUpgraded);
         lock (_instances)
             return new ClusterAnswer { Instances = ask(_instances) };
     }
@@ -83,11 +83,13 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private long NowMs() => (long)time.GetElapsedTime(0).TotalMilliseconds;
 
-    internal static ClusterAnswer Refused(ErrorCode code, string? message = null) =>
+    internal static ClusterAnswer Rejected(ErrorCode code, string? message = null) =>
         new() { Error = code, Message = string.IsNullOrEmpty(message) ? ErrorText.Of(code) : message };
 
-    internal static ClusterAnswer NobodyLeads(HostedGroup group) =>
-        group.Host.IsAlone ? Refused(ErrorCode.NoQuorum, "The group currently has no leader with a quorum. The change was not started.") : Refused(ErrorCode.NotLeader);
+    internal static ClusterAnswer NoLeaderResponse(HostedGroup group) =>
+        group.Host.IsAlone
+            ? Rejected(ErrorCode.NoQuorum, "The group currently has no leader with a quorum. The change was not started.")
+            : Rejected(ErrorCode.NotLeader);
 
     /// <summary>
     /// Runs one change at a time. A change that has started runs to completion even if the caller disconnects.
@@ -95,14 +97,14 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     private async Task<ClusterAnswer> ChangeAsync(Func<Task<ClusterAnswer>> change, CancellationToken cancellationToken)
     {
         if (!await group.Changing.WaitAsync(group.Host.LeaderTimeout, cancellationToken))
-            return Refused(ErrorCode.PeerChangeInProgress);
+            return Rejected(ErrorCode.PeerChangeInProgress);
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            ClusterAnswer answer = await change();
-            if (answer.Error == ErrorCode.Ok)
-                answer.Group = Described().Group;
-            return answer;
+            ClusterAnswer response = await change();
+            if (response.Error == ErrorCode.Ok)
+                response.Group = Described().Group;
+            return response;
         }
         finally
         {
@@ -119,14 +121,14 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         long startedAt = time.GetTimestamp();
         while (group.View().FeatureLevel < level && UpgradeReadiness.WhyNot(level, group.Host.GetSupportedLevels(), group.ViewOthers()) is { } why)
         {
-            if (time.GetElapsedTime(startedAt) >= NewsPatience)
-                return Refused(ErrorCode.MemberNotUpgraded, why);
+            if (time.GetElapsedTime(startedAt) >= NewsTimeout)
+                return Rejected(ErrorCode.MemberNotUpgraded, why);
             await Task.Delay(NewsInterval, time, cancellationToken);
         }
-        CommandAnswer answer = await group.Gateway.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ExecuteAsync(
             new Command { Caller = group.Host.Caller, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } }, cancellationToken);
-        if (answer.Result.Error != ErrorCode.Ok)
-            return Refused(answer.Result.Error, answer.Message);
+        if (response.Result.Error != ErrorCode.Ok)
+            return Rejected(response.Result.Error, response.Message);
         ClusterAnswer confirmed = Described();
         // The peer's published status may still show the old feature level, so report the level that was just
         // committed.
@@ -139,7 +141,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     {
         GroupView view = group.View();
         return view.Members.Count == 0
-            ? Refused(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group is running on this server.")
+            ? Rejected(ErrorCode.NoQuorum, group.Gateway.Notice ?? "No peer of the group is running on this server.")
             : new ClusterAnswer { Group = GroupDescriptions.Of(view, group.Host.GetSupportedLevels(), group.Host.DescribeAbsent) };
     }
 
@@ -148,18 +150,18 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
         // Wait for any election to finish, so that the quorum check below always runs. That check detects a lost voter
         // from its closed connection, which is sooner than Raft's timeout.
         if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
-            return NobodyLeads(group);
+            return NoLeaderResponse(group);
         if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))
-            return Refused(ErrorCode.QuorumAtRisk);
+            return Rejected(ErrorCode.QuorumAtRisk);
         // Transfer leadership first, because the followers would notice a removed leader only after a timeout. If the
         // transfer fails, the removal still proceeds.
         if (group.Gateway.Leader()?.Peer == peer)
             await _transfer.ToAsync(PeerId.None, _stopping.Token);
         var change = new ChangePeers { Changes = { new PeerChange { Remove = peer.Value } } };
-        CommandAnswer answer = await group.Gateway.ExecuteAsync(
+        CommandAnswer response = await group.Gateway.ExecuteAsync(
             new Command { Caller = group.Host.Caller, ChangePeers = change }, _stopping.Token);
-        if (answer.Result.Error != ErrorCode.Ok)
-            return Refused(answer.Result.Error, answer.Message);
+        if (response.Result.Error != ErrorCode.Ok)
+            return Rejected(response.Result.Error, response.Message);
         HostLog.PeerLeaves(log, group.KeyOf(peer));
         return new ClusterAnswer { PeerId = peer.Value };
     }

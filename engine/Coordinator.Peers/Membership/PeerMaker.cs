@@ -33,7 +33,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
             HostLog.PeerNotMade(log, new PeerKey(location.Group, id), e);
-            return Refused(
+            return Rejected(
                 ErrorCode.OutcomeUnknown,
                 $"The database is unavailable ({location.Title}), and the peer may or may not have been created. It is safe to retry.");
         }
@@ -51,9 +51,9 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         // An interrupted request has already created a peer with this ID here. The leader must finish adding that peer
         // first.
         if (location.IsMade(id))
-            return Refused(ErrorCode.PeerChangeInProgress);
+            return Rejected(ErrorCode.PeerChangeInProgress);
         if (location.Other(purpose) is { } other)
-            return Refused(ErrorCode.PeerChangeRefused, $"{location.Title} already has peer {other} and can have only one peer per group.");
+            return Rejected(ErrorCode.PeerChangeRefused, $"{location.Title} already has peer {other} and can have only one peer per group.");
         return await StoreAsync(
             new PeerAddition(
                 new PeerKey(location.Group, id), new Guid(RandomNumberGenerator.GetBytes(CommandRules.StorageIdBytes)), nonce,
@@ -65,7 +65,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
     {
         if (known.StaysLearner != purpose.StaysLearner || known.Replaces.Value != purpose.Replaces)
         {
-            return Refused(
+            return Rejected(
                 ErrorCode.RequestMismatch, "The nonce was already used with a different value for \"learner\" or \"replaces\".");
         }
         // An earlier attempt may have stored the peer without starting it.
@@ -107,7 +107,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         if (earlier is null)
             await location.Storage.WriteAdditionAsync(addition, cancellationToken);
         await location.RunAsync(earlier ?? addition, cancellationToken);
-        return earlier is null ? Made(addition) : Refused(ErrorCode.PeerChangeInProgress);
+        return earlier is null ? Made(addition) : Rejected(ErrorCode.PeerChangeInProgress);
     }
 
     private static PeerMade Made(PeerAddition addition) => new()
@@ -116,6 +116,6 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         StorageId = ByteString.CopyFrom(addition.StorageId.ToByteArray()),
     };
 
-    internal static PeerMade Refused(ErrorCode code, string? message = null) =>
+    internal static PeerMade Rejected(ErrorCode code, string? message = null) =>
         new() { Error = code, Message = message ?? ErrorText.Of(code) };
 }

@@ -22,8 +22,8 @@ internal static class UpgradeReadiness
         group.FeatureLevel, Math.Min(group.PossibleLevel, silos.Select(silo => silo.Level).DefaultIfEmpty(int.MaxValue).Min()));
 
     /// <summary>Returns whether a silo can run a peer of a group at the given level.</summary>
-    /// <param name="told">The level that the silo reported, as in <see cref="SiloLevel.Level"/>.</param>
-    public static bool Applies(int told, int level) => level <= (told == 0 ? UnreportedLevel : told);
+    /// <param name="reported">The level that the silo reported, as in <see cref="SiloLevel.Level"/>.</param>
+    public static bool Applies(int reported, int level) => level <= (reported == 0 ? UnreportedLevel : reported);
 
     /// <summary>Returns the reason why the cluster cannot be upgraded to the feature level.</summary>
     /// <param name="silos">The other reachable silos.</param>
@@ -49,8 +49,10 @@ internal static class UpgradeReadiness
             return null;
         if (group.Leader.IsNone)
             return $"Group {group.Group} currently has no leader, and all groups must be upgraded together.";
-        if (group.Members.FirstOrDefault(member => group.FactOf(member) is not { } fact || !PeerStatusReport.Runs(fact)) is { } silent)
-            return $"Peer {silent.PeerId} of group {group.Group} ({silent.Silo}) is not responding, so its supported feature level is unknown.";
-        return group.PossibleLevel >= level ? null : $"Not all members of group {group.Group} support feature level {level}, and all groups must be upgraded together.";
+        if (group.Members.FirstOrDefault(member => group.FactOf(member) is not { } fact || !PeerStatusReport.Runs(fact)) is { } unresponsive)
+            return $"Peer {unresponsive.PeerId} of group {group.Group} ({unresponsive.Silo}) is not responding, so its supported feature level is unknown.";
+        return group.PossibleLevel >= level
+            ? null
+            : $"Not all members of group {group.Group} support feature level {level}, and all groups must be upgraded together.";
     }
 }

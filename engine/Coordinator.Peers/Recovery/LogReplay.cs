@@ -57,7 +57,8 @@ internal sealed class LogReplay
         if (command?.RaiseFeatureLevel is { } raise && raise.Level > FeatureLevels.Known)
         {
             throw new RecoveryException(
-                $"Entry {entry.Index} raises the group to feature level {raise.Level}, but this version supports only level {FeatureLevels.Known}. Use a newer version of Coordinator.");
+                $"Entry {entry.Index} raises the group to feature level {raise.Level}, but this version supports only level {FeatureLevels.Known}. "
+                + $"Use a newer version of Coordinator.");
         }
         State.Apply(entry.Index, entry.Term, entry.Stamp, command, _effects);
     }

@@ -158,7 +158,8 @@ public sealed record RecoveryPlan
         if (survivors.GroupBy(one => one.Key.Peer).FirstOrDefault(same => same.Count() > 1) is { } twice)
         {
             throw new RecoveryException(
-                $"Peer {twice.Key} exists in {string.Join(" and ", twice.Select(one => one.Source))}, so one of them is a copy. Specify only the more recent database.");
+                $"Peer {twice.Key} exists in {string.Join(" and ", twice.Select(one => one.Source))}, so one of them is a copy. "
+                + $"Specify only the more recent database.");
         }
     }
 }

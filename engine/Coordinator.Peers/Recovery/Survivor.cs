@@ -94,7 +94,7 @@ public sealed record SurvivingDatabase(
         LoadedPeer stored = survivor.Stored;
         try
         {
-            return new WitnessFile(folder, stored.StorageId).Read() switch
+            return new DurabilityMarkerFile(folder, stored.StorageId).Read() switch
             {
                 { Verdict: { } verdict } => verdict,
                 { Mark: var mark } when (mark.Epoch, mark.WriteSeq).CompareTo((stored.Epoch, stored.WriteSeq)) > 0 =>

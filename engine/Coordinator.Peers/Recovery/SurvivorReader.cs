@@ -15,9 +15,9 @@ namespace Coordinator.Grains.Recovery;
 public static class SurvivorReader
 {
     /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>
-    private static readonly TimeSpan FarewellMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan FinalReportTimeout = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan FarewellInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan DisconnectPollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Reads all peers from a database that is not in use.</summary>
     /// <param name="source">The display name of the database.</param>
@@ -175,7 +175,7 @@ public static class SurvivorReader
     /// possibly transient read error also counts as corruption.
     /// </summary>
     private static string? DescribeDamage(Exception problem) =>
-        DamagedStorage.Describe(problem) ?? DamagedStorage.DescribeIfItLasts(problem);
+        DamagedStorage.Describe(problem) ?? DamagedStorage.DescribeIfPersistent(problem);
 
     // Recovery requires that no silo uses the database. A running silo may still have a quorum, and would keep writing
     // during the read.
@@ -191,12 +191,12 @@ public static class SurvivorReader
         long began = Stopwatch.GetTimestamp();
         while (await command.ExecuteScalarAsync(cancellationToken) is long and > 0 and var others)
         {
-            if (Stopwatch.GetElapsedTime(began) > FarewellMax)
+            if (Stopwatch.GetElapsedTime(began) > FinalReportTimeout)
             {
                 throw new RecoveryException(
                     $"{source} is in use by {others} other connections. Stop its Coordinator server and close all other connections to the database.");
             }
-            await Task.Delay(FarewellInterval, cancellationToken);
+            await Task.Delay(DisconnectPollInterval, cancellationToken);
         }
     }
 }

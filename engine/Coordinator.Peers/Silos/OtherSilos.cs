@@ -19,7 +19,7 @@ internal sealed class OtherSilos(
     string own, IReadOnlyList<ClusterMember> members, int group, ClusterTransport transport,
     Func<PeerRecord, string>? siloOf = null)
 {
-    private readonly ConcurrentDictionary<string, ToldFacts> _facts = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, ReportedFacts> _facts = new(StringComparer.Ordinal);
     private volatile ListedSilos _listed = new(own, members);
 
     public IReadOnlyList<string> Ids => _listed.Ids;
@@ -57,15 +57,15 @@ internal sealed class OtherSilos(
     /// itself is compared, not that of its peers.
     /// </summary>
     public bool IsChanged(string silo, SiloFacts facts) =>
-        !_facts.TryGetValue(silo, out ToldFacts told) || told != Of(facts, told.Own);
+        !_facts.TryGetValue(silo, out ReportedFacts reported) || reported != Of(facts, reported.Own);
 
     public void Forget(string silo) => _facts.TryRemove(silo, out _);
 
     public bool IsStopping(string silo) => _facts.GetValueOrDefault(silo).Stopping;
 
     /// <summary>Returns whether the silo has reported that all peers in its database are running.</summary>
-    public bool RunsAll(string silo) => IsUp(silo) && _facts.GetValueOrDefault(silo) is { AllRun: true, Stopping: false } told
-        && told.ClusterId == ClusterId;
+    public bool RunsAll(string silo) => IsUp(silo) && _facts.GetValueOrDefault(silo) is { AllRun: true, Stopping: false } reported
+        && reported.ClusterId == ClusterId;
 
     /// <summary>Returns the feature level that each reachable silo supports.</summary>
     public IReadOnlyList<SiloLevel> SupportedLevels() =>
@@ -73,7 +73,7 @@ internal sealed class OtherSilos(
 
     /// <inheritdoc cref="IPeerHost.GetSecretKeys"/>
     public IReadOnlyList<SiloSecretKey> SecretKeys() =>
-        [.. Ids.Where(IsUp).Select(silo => new SiloSecretKey(silo, _facts.GetValueOrDefault(silo).SecretKey)).Where(told => told.Key != 0)];
+        [.. Ids.Where(IsUp).Select(silo => new SiloSecretKey(silo, _facts.GetValueOrDefault(silo).SecretKey)).Where(reported => reported.Key != 0)];
 
     /// <summary>Returns the silo that reported the peer, or <see langword="null"/> if none did.</summary>
     public string? SiloOf(PeerId peer) =>
@@ -136,16 +136,17 @@ internal sealed class OtherSilos(
         Report = _facts.GetValueOrDefault(member.SiloId).Report,
     })];
 
-    private static ToldFacts Of(SiloFacts facts, GroupFact[] own) => new(
+    private static ReportedFacts Of(SiloFacts facts, GroupFact[] own) => new(
         facts.ClusterId.Length == 16 ? new Guid(facts.ClusterId.Span) : Guid.Empty, facts.Stopping, facts.AllRun, facts.Server, facts.SupportedLevel,
         facts.SecretKey, facts.Report, own);
 
     private GroupFact[] FactsOf(string silo) =>
-        _facts.TryGetValue(silo, out ToldFacts told) && (ClusterId == Guid.Empty || told.ClusterId == ClusterId) ? told.Own : [];
+        _facts.TryGetValue(silo, out ReportedFacts reported) && (ClusterId == Guid.Empty || reported.ClusterId == ClusterId) ? reported.Own : [];
 
     /// <summary>The latest report of one silo.</summary>
     /// <param name="Own">The status of that silo's peers of this group.</param>
-    private readonly record struct ToldFacts(Guid ClusterId, bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, SiloReport? Report, GroupFact[] Own);
+    private readonly record struct ReportedFacts(Guid ClusterId,
+        bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, SiloReport? Report, GroupFact[] Own);
 
     private sealed class ListedSilos(string own, IReadOnlyList<ClusterMember> members)
     {

@@ -66,15 +66,15 @@ public sealed partial class SiloGroup
         if (location == Options.SiloId)
             return null;
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
+            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
         if (Others is not { } others || !others.IsListed(location))
         {
-            return PeerAdministrator.Refused(
+            return PeerAdministrator.Rejected(
                 ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
         }
         return others.RunsAll(location)
             ? null
-            : PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
+            : PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
     }
 
     async Task<PeerMade> IPeerHost.MakeAsync(
@@ -91,22 +91,22 @@ public sealed partial class SiloGroup
         // Use a timeout, because all other membership changes of the group are blocked until this request completes.
         using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
-        ForwardedAnswer answer;
+        ForwardedAnswer response;
         try
         {
-            answer = await Others!.AskAsync(location, new ForwardedRequest { MakePeer = request }, either.Token);
+            response = await Others!.AskAsync(location, new ForwardedRequest { MakePeer = request }, either.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            answer = new ForwardedAnswer();
+            response = new ForwardedAnswer();
         }
-        if (answer.PeerMade is { } made)
+        if (response.PeerMade is { } made)
             return made;
         // If the request or response was lost, the peer may still have been created.
-        return answer.Failure?.Code is null or ErrorCode.OutcomeUnknown
-            ? PeerMaker.Refused(
+        return response.Failure?.Code is null or ErrorCode.OutcomeUnknown
+            ? PeerMaker.Rejected(
                 ErrorCode.OutcomeUnknown, $"Server {location} did not confirm whether it created the peer. It is safe to retry.")
-            : PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {answer.Failure.Message}");
+            : PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {response.Failure.Message}");
     }
 
     /// <summary>
@@ -152,7 +152,9 @@ public sealed partial class SiloGroup
         _lost = lost;
         Gateway.Notice = Peers.Count > 0 ? null
             : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
-            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. This server forwards requests to the other servers until the peer is replaced.";
+            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. "
+                + $"The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. "
+                + $"This server forwards requests to the other servers until the peer is replaced.";
     }
 
     private string? OwnServer() => Others is null ? "here" : OtherSilos.NameOf(Storage.Health.System);
@@ -161,13 +163,13 @@ public sealed partial class SiloGroup
     private async Task<PeerMade> MakeForOtherAsync(MakePeer request, CancellationToken cancellationToken)
     {
         if (request.ClusterId.Length != 16 || new Guid(request.ClusterId.Span) != ClusterId || !AllRun)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
+            return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
         if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
-            return PeerMaker.Refused(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
+            return PeerMaker.Rejected(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
         // Use a timeout to avoid a deadlock between two silos that both believe that they host the leader and call each
         // other.
         if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
-            return PeerMaker.Refused(ErrorCode.PeerChangeInProgress);
+            return PeerMaker.Rejected(ErrorCode.PeerChangeInProgress);
         try
         {
             return await _maker.MakeAsync(new PeerId(request.PeerId), request.Purpose, cancellationToken);

@@ -11,9 +11,9 @@ namespace Coordinator.Grains;
 /// </summary>
 public sealed partial class SiloGroup
 {
-    private static readonly TimeSpan ForeignTold = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ForeignLogInterval = TimeSpan.FromMinutes(1);
 
-    private long _foreignToldAt;
+    private long _foreignLoggedAt;
 
     /// <summary>
     /// Delivers a message to its peer. The message is dropped if it arrived from a silo that does not host the sender.
@@ -25,9 +25,9 @@ public sealed partial class SiloGroup
         // A sender that is not in the local membership is either joining or has left. The replica handles both cases.
         if (peer.Status.Membership.Find(envelope.From) is { } sender && sender.Silo != silo)
         {
-            long now = _time.GetTimestamp(), toldAt = Interlocked.Read(ref _foreignToldAt);
-            if ((toldAt == 0 || _time.GetElapsedTime(toldAt, now) > ForeignTold)
-                && Interlocked.CompareExchange(ref _foreignToldAt, now, toldAt) == toldAt)
+            long now = _time.GetTimestamp(), reportedAt = Interlocked.Read(ref _foreignLoggedAt);
+            if ((reportedAt == 0 || _time.GetElapsedTime(reportedAt, now) > ForeignLogInterval)
+                && Interlocked.CompareExchange(ref _foreignLoggedAt, now, reportedAt) == reportedAt)
             {
                 HostLog.ForeignEnvelope(_log, silo, new(Group, envelope.From), sender.Silo);
             }
@@ -91,10 +91,10 @@ public sealed partial class SiloGroup
         Find(envelope.From)?.Post(replica => replica.ReportSnapshot(envelope.To, SnapshotStatus.Failed));
 
     /// <summary>Handles a request that another silo sent for this group.</summary>
-    internal async Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned) =>
+    internal async Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) =>
         request.RequestCase == ForwardedRequest.RequestOneofCase.MakePeer
             ? new ForwardedAnswer { PeerMade = await MakeForOtherAsync(request.MakePeer, _stopping.Token), Last = true }
-            : await Gateway.AnswerForwardedAsync(request, abandoned);
+            : await Gateway.RespondToForwardedAsync(request, abandoned);
 
     /// <summary>
     /// Starts a new group's first election. The first peer in the <see cref="LeaderElectionOrder"/> becomes a candidate
@@ -114,7 +114,7 @@ public sealed partial class SiloGroup
     /// Delays the peer's first election if the designated first candidate of the new group is on a reachable silo.
     /// Otherwise, whichever peer started first would become the leader.
     /// </summary>
-    private void LeaveFirstElection(PeerLoop peer)
+    private void DeferFirstElection(PeerLoop peer)
     {
         ReplicaStatus status = peer.Status;
         if (!IsUntouched(status))

@@ -54,7 +54,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal SiloGroupOptions Options => _silo.Options;
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal ClusterFounding? Founding => _silo.Founding;
+    internal ClusterFounding? Bootstrap => _silo.Founding;
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
     internal OtherSilos? Others => Hosted.Others;
@@ -105,7 +105,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         AttachPeers();
         // Delay the first election only after the peer is attached. Only attached peers are notified if the silo of the
         // designated first candidate fails.
-        LeaveFirstElection(peer);
+        DeferFirstElection(peer);
     }
 
     /// <summary>Activates and starts all stored peers of this group.</summary>

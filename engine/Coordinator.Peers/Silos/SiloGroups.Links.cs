@@ -36,7 +36,7 @@ public sealed partial class SiloGroups
         try
         {
             await groups.Founding!.ClaimAsync(cancellationToken);
-            await groups.Founding.RefuseSecondRestoreAsync(cancellationToken);
+            await groups.Founding.RejectSecondRestoreAsync(cancellationToken);
             return groups;
         }
         catch
@@ -97,12 +97,12 @@ public sealed partial class SiloGroups
     public void FactsReceived(string silo, SiloFacts facts)
     {
         ArgumentNullException.ThrowIfNull(facts);
-        ILookup<int, GroupFact> told = facts.Groups.ToLookup(fact => fact.Group);
+        ILookup<int, GroupFact> reported = facts.Groups.ToLookup(fact => fact.Group);
         foreach (SiloGroup group in Groups)
         {
-            bool isNamed = !facts.Partial || told.Contains(group.Group) || facts.Emptied.Contains(group.Group);
+            bool isNamed = !facts.Partial || reported.Contains(group.Group) || facts.Emptied.Contains(group.Group);
             if (isNamed || group.Others!.IsChanged(silo, facts))
-                group.FactsReceived(silo, facts, isNamed ? [.. told[group.Group]] : null);
+                group.FactsReceived(silo, facts, isNamed ? [.. reported[group.Group]] : null);
         }
     }
 
@@ -136,9 +136,9 @@ public sealed partial class SiloGroups
     {
         ArgumentNullException.ThrowIfNull(request);
         if (request.RequestCase == ForwardedRequest.RequestOneofCase.Bootstrap)
-            return new ForwardedAnswer { Bootstrap = Founding!.Answer(), Last = true };
+            return new ForwardedAnswer { Bootstrap = Founding!.Response(), Last = true };
         if (Find(request.Group) is { } group)
-            return await group.AnswerAsync(request, abandoned);
+            return await group.RespondAsync(request, abandoned);
         return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist.");
     }
 
@@ -153,7 +153,7 @@ public sealed partial class SiloGroups
     }
 
     /// <summary>Publishes this silo's report to the other silos.</summary>
-    internal void Tell(SiloReport report)
+    internal void Notify(SiloReport report)
     {
         Report = report;
         PublishNow();

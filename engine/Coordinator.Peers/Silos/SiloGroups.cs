@@ -21,7 +21,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
     /// The maximum number of groups that are loaded concurrently. The value keeps the database busy without overloading
     /// it.
     /// </summary>
-    private const int LoadsMax = 32;
+    private const int MaxLoads = 32;
 
     private readonly TimeProvider _time;
     private readonly ILogger _log;
@@ -109,7 +109,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
         var groups = new SiloGroups(database, options, transport: null, time, log);
         try
         {
-            StoredCluster cluster = await EmbeddedFounding.ReadOrBootstrapAsync(options, database, log, cancellationToken);
+            StoredCluster cluster = await EmbeddedBootstrap.ReadOrBootstrapAsync(options, database, log, cancellationToken);
             groups.ClusterId = cluster.ClusterId;
             await groups.RunStoredAsync(cluster.Peers, cancellationToken);
             foreach (SiloGroup group in groups.Groups)
@@ -150,7 +150,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
 
     /// <summary>Returns options that limit how many groups are processed concurrently.</summary>
     internal static ParallelOptions Bounded(CancellationToken cancellationToken) =>
-        new() { MaxDegreeOfParallelism = LoadsMax, CancellationToken = cancellationToken };
+        new() { MaxDegreeOfParallelism = MaxLoads, CancellationToken = cancellationToken };
 
     private async Task RunStoredAsync(IReadOnlyList<StoredPeer> stored, CancellationToken cancellationToken)
     {

@@ -39,7 +39,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
         PeerActivation.PrepareAsync(key, storageId, group.Storage, group.Options.Witness, cancellationToken);
 
     public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
-        group.Founding is { } founding ? founding.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);
+        group.Bootstrap is { } bootstrap ? bootstrap.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);
 
     public async Task RunAsync(PeerAddition addition, CancellationToken cancellationToken)
     {

@@ -38,7 +38,7 @@ internal static class FileLock
     /// <summary>
     /// Returns whether the exception means that the file is locked, as opposed to another error such as a full disk.
     /// </summary>
-    public static bool IsHeld(IOException refusal) => refusal.HResult is WindowsSharingViolation or LinuxWouldBlock or MacWouldBlock;
+    public static bool IsHeld(IOException rejection) => rejection.HResult is WindowsSharingViolation or LinuxWouldBlock or MacWouldBlock;
 
     /// <summary>Polls until the lock is acquired.</summary>
     public static async Task<T> WaitAsync<T>(Func<T?> tryGet, CancellationToken cancellationToken)

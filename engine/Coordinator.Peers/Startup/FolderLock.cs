@@ -64,7 +64,8 @@ internal sealed class FolderLock : IDisposable
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The data folder {folder} is in use by another server{DescribeHolder(holderPath)}. Stop that server, or give this one its own folder with --data (option Coordinator:DataFolder).",
+                $"The data folder {folder} is in use by another server{DescribeHolder(holderPath)}. "
+                + $"Stop that server, or give this one its own folder with --data (option Coordinator:DataFolder).",
                 e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -12,7 +12,8 @@ internal static class ListenAddress
 {
     public const string Default = "http://127.0.0.1:7400";
     public const string Allowed =
-        "http://ADDRESS:PORT or https://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all IPv4 and IPv6 addresses) and PORT is 0 (any free port) to 65535";
+        "http://ADDRESS:PORT or https://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all IPv4 and "
+        + "IPv6 addresses) and PORT is 0 (any free port) to 65535";
 
     private const string Plain = "http://";
     private const string Secure = "https://";

@@ -19,13 +19,13 @@ public sealed record Durability(int FaultsTolerated, string Because)
     /// Returns the PostgreSQL server that stores a voter, or <see langword="null"/> if it is unknown or the voter is
     /// not running.
     /// </param>
-    /// <param name="witnesses">
+    /// <param name="durabilityMarkers">
     /// Describes what can detect a rollback when all voters share one PostgreSQL server.
     /// </param>
     internal static Durability Of(
-        ConfState members, Func<PeerId, string?> serverOf, string witnesses = "the durability marker file and the clients")
+        ConfState members, Func<PeerId, string?> serverOf, string durabilityMarkers = "the durability marker file and the clients")
     {
-        string shared = $"; only {witnesses} can detect a rollback of that server";
+        string shared = $"; only {durabilityMarkers} can detect a rollback of that server";
         Durability durability = Of(members.Voters, serverOf, shared);
         if (members.VotersOutgoing.Count == 0)
             return durability;
@@ -61,7 +61,8 @@ public sealed record Durability(int FaultsTolerated, string Because)
                 ? "the only voter is stored on one PostgreSQL server" + shared
                 : $"{missing}all {(running == voters.Count ? Number(running) + " voters" : "of these")} are stored on one PostgreSQL server" + shared;
         }
-        string[] together = [.. servers.Where(server => server.Length > 1).Select(server => $"peers {string.Join(", ", server)} are stored on one PostgreSQL server")];
+        string[] together =
+            [.. servers.Where(server => server.Length > 1).Select(server => $"peers {string.Join(", ", server)} are stored on one PostgreSQL server")];
         return missing + (together.Length > 0 ? string.Join("; ", together) : "each voter is stored on its own PostgreSQL server");
     }
 

@@ -15,23 +15,23 @@ internal static class PeerStatusReport
 {
     public static GroupFact Of(int group, PeerLoop peer, ReplicaStatus status)
     {
-        PeerStatus told = PeerStatus.From(status);
+        PeerStatus reported = PeerStatus.From(status);
         GroupMembership membership = status.Membership;
         var fact = new GroupFact
         {
             Group = group,
-            PeerId = told.PeerId,
+            PeerId = reported.PeerId,
             LeaderPeerId = status.Leader.Value,
-            Term = told.Term,
+            Term = reported.Term,
             StorageId = ByteString.CopyFrom(peer.StorageId.ToByteArray()),
-            State = told.State,
+            State = reported.State,
             Serves = status.IsReady,
-            AppliedIndex = told.AppliedIndex,
-            LastIndex = told.LastIndex,
-            CommitIndex = told.CommitIndex,
-            SnapshotIndex = told.SnapshotIndex,
-            Epoch = told.Epoch,
-            Detail = told.Detail ?? "",
+            AppliedIndex = reported.AppliedIndex,
+            LastIndex = reported.LastIndex,
+            CommitIndex = reported.CommitIndex,
+            SnapshotIndex = reported.SnapshotIndex,
+            Epoch = reported.Epoch,
+            Detail = reported.Detail ?? "",
             StoredCommitIndex = status.StoredCommitIndex,
             NextPeerId = membership.NextPeerId.Value,
             FeatureLevel = status.FeatureLevel,

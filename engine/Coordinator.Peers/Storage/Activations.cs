@@ -13,7 +13,7 @@ namespace Coordinator.Peers.Storage;
 /// <remarks>Invariant: the state is loaded only after the new epoch has committed.</remarks>
 internal sealed class Activations(DatabaseConnections connections, ConfirmedSteps schema, ILogger log)
 {
-    private const int ReactivationTriesMax = 3;
+    private const int MaxReactivationTries = 3;
 
     /// <summary>How long a possibly transient read error must persist before it is treated as corruption.</summary>
     private static readonly TimeSpan DamagedAfter = TimeSpan.FromSeconds(15);
@@ -36,7 +36,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, CancellationToken cancellationToken)
     {
         ActivationResult result = await RunAsync(
-            key, owner, connection => TakeBackAsync(connection, key, epoch, acknowledgedWriteSeq, owner),
+            key, owner, connection => ReclaimAsync(connection, key, epoch, acknowledgedWriteSeq, owner),
             cancellationToken);
         if (result is not ActivationResult.Unavailable)
         {
@@ -83,7 +83,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         try
         {
             Takeover taken = await connections.UseAsync(takeOver, cancellationToken);
-            ActivationResult result = taken.Refusal ?? await LoadAsync(key, taken, cancellationToken);
+            ActivationResult result = taken.Rejection ?? await LoadAsync(key, taken, cancellationToken);
             lock (_gate)
             {
                 _unreadableSince.Remove(key);
@@ -95,7 +95,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
 
             return result;
         }
-        catch (Exception e) when ((DamagedStorage.Describe(e) ?? DescribeIfItLasts(key, e)) is { } damage)
+        catch (Exception e) when ((DamagedStorage.Describe(e) ?? DescribeIfPersistent(key, e)) is { } damage)
         {
             return new ActivationResult.Corrupt(damage);
         }
@@ -108,11 +108,11 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
             connection => PeerLoader.LoadAsync(connection, key, taken.Epoch), cancellationToken, taken.SnapshotBytes + logBytes);
     }
 
-    private string? DescribeIfItLasts(PeerKey key, Exception problem)
+    private string? DescribeIfPersistent(PeerKey key, Exception problem)
     {
         lock (_gate)
         {
-            if (DamagedStorage.DescribeIfItLasts(problem) is not { } damage)
+            if (DamagedStorage.DescribeIfPersistent(problem) is not { } damage)
             {
                 _unreadableSince.Remove(key);
                 return null;
@@ -138,27 +138,27 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
             connection);
         var activation = Guid.NewGuid();
         command.Add(key.Group).Add(key.Peer.Value).Add(owner).Add(activation);
-        return await ReadTakeoverAsync(command, activation) ?? Takeover.Refused(new ActivationResult.Missing());
+        return await ReadTakeoverAsync(command, activation) ?? Takeover.Rejected(new ActivationResult.Missing());
     }
 
-    private async Task<Takeover> TakeBackAsync(
+    private async Task<Takeover> ReclaimAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner)
     {
-        for (int tries = 0; tries < ReactivationTriesMax; tries++)
+        for (int tries = 0; tries < MaxReactivationTries; tries++)
         {
             Attempt attempt = Begin(key, epoch);
-            if (await TryTakeBackAsync(connection, key, epoch, acknowledgedWriteSeq, owner, attempt) is { } taken)
+            if (await TryReclaimAsync(connection, key, epoch, acknowledgedWriteSeq, owner, attempt) is { } taken)
             {
                 return taken;
             }
 
             if (await WhyNotAsync(connection, key, epoch, acknowledgedWriteSeq) is { } reason)
             {
-                return Takeover.Refused(reason);
+                return Takeover.Rejected(reason);
             }
         }
 
-        return Takeover.Refused(new ActivationResult.Superseded(epoch));
+        return Takeover.Rejected(new ActivationResult.Superseded(epoch));
     }
 
     // The row lock makes this update wait for an earlier write that is still running. An earlier write that has not
@@ -166,7 +166,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
     // succeeded but its response was lost, the row contains that attempt's activation ID, which proves that no other
     // activation has taken over. The epoch alone cannot prove this, because another activation can have the same epoch
     // after a database rollback.
-    private static async Task<Takeover?> TryTakeBackAsync(
+    private static async Task<Takeover?> TryReclaimAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
         await using var command = new NpgsqlCommand(
@@ -236,9 +236,9 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
 
     /// <summary>The result of incrementing the epoch in a peer's row.</summary>
     /// <param name="Activation">The activation ID that is now stored in the row.</param>
-    private sealed record Takeover(long Epoch, Guid Activation, long SnapshotBytes, ActivationResult? Refusal = null)
+    private sealed record Takeover(long Epoch, Guid Activation, long SnapshotBytes, ActivationResult? Rejection = null)
     {
-        public static Takeover Refused(ActivationResult refusal) => new(0, default, 0, refusal);
+        public static Takeover Rejected(ActivationResult rejection) => new(0, default, 0, rejection);
     }
 
     /// <summary>One reactivation attempt.</summary>

@@ -22,7 +22,7 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     /// The maximum number of peers whose writes are sent together on the fast path. With more peers, a single
     /// <see cref="WriteStatement"/> is just as cheap.
     /// </summary>
-    public const int PeersMax = 3;
+    public const int MaxPeers = 3;
 
     // The statement skips a row that another transaction has locked instead of waiting for it. It only appends, so it
     // deletes nothing: the log has no entries beyond last_index, and the new entries are above the stored commit index.
@@ -72,12 +72,12 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         """;
 
     // One batch for each possible number of peers.
-    private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, PeersMax + 1).Select(peers => NewBatch(connection, hasBatches, peers))];
+    private readonly NpgsqlBatch[] _batches = [.. Enumerable.Range(0, MaxPeers + 1).Select(peers => NewBatch(connection, hasBatches, peers))];
 
     public async Task PrepareAsync()
     {
         // All batches share one prepared statement on the server.
-        for (int peers = 1; peers <= PeersMax; peers++)
+        for (int peers = 1; peers <= MaxPeers; peers++)
             await _batches[peers].PrepareAsync();
     }
 
@@ -89,12 +89,12 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
         NpgsqlBatch batch = _batches[writes.Count];
         for (int i = 0; i < writes.Count; i++)
             Bind(batch.BatchCommands[i].Parameters, writes[i], lastIndexes[i]);
-        string[] answers = new string[writes.Count];
+        string[] responses = new string[writes.Count];
         // The commit is confirmed only after the data reader has consumed all results. See WriteStatement.
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
-        for (int i = 0; i < answers.Length; i++, await reader.NextResultAsync())
-            answers[i] = await reader.ReadAsync() ? reader.GetString(0) : "";
-        return answers;
+        for (int i = 0; i < responses.Length; i++, await reader.NextResultAsync())
+            responses[i] = await reader.ReadAsync() ? reader.GetString(0) : "";
+        return responses;
     }
 
     public async ValueTask DisposeAsync()

@@ -49,7 +49,7 @@ internal static class ClusterStore
         }
 
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
-        await RefuseUnlessEmptyAsync(connection);
+        await RejectUnlessEmptyAsync(connection);
         await InsertAsync(connection, clusterId, groups);
         await PeerRows.InsertAsync(connection, peers);
 
@@ -117,7 +117,7 @@ internal static class ClusterStore
         return peers;
     }
 
-    private static async Task RefuseUnlessEmptyAsync(NpgsqlConnection connection)
+    private static async Task RejectUnlessEmptyAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand(
             """

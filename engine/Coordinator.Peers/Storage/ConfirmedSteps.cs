@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (safety rule 25).
+/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (safety rule
+/// 25).
 /// </summary>
 /// <remarks>
 /// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later

@@ -46,15 +46,15 @@ internal static class ConnectionSettings
     private const int HostRecheckSeconds = 1;
 
     /// <summary>
-    /// The pool size, which covers the writer, the epoch reader, the health check and <see cref="SharedMax"/> shared
+    /// The pool size, which covers the writer, the epoch reader, the health check and <see cref="MaxShared"/> shared
     /// connections.
     /// </summary>
-    private const int PoolMax = SharedMax + 4;
+    private const int MaxPool = MaxShared + 4;
 
     /// <summary>
     /// The maximum number of concurrent activations, loads and snapshot chunk writes. Further operations wait.
     /// </summary>
-    public const int SharedMax = 8;
+    public const int MaxShared = 8;
 
     public static string Build(PeerDatabaseOptions options)
     {
@@ -83,7 +83,7 @@ internal static class ConnectionSettings
         settings.KeepAlive = 0;
         settings.Pooling = true;
         settings.MinPoolSize = 0;
-        settings.MaxPoolSize = PoolMax;
+        settings.MaxPoolSize = MaxPool;
         settings.ConnectionLifetime = 0;
         settings.NoResetOnClose = true;
         settings.MaxAutoPrepare = 0;

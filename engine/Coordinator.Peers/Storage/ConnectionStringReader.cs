@@ -22,7 +22,7 @@ public static class ConnectionStringReader
         NpgsqlConnectionStringBuilder settings = ConnectionUri.IsUri(text) ? LibpqSettings.Apply(ConnectionUri.Read(text))
             : LibpqWords.Read(text) is { } words ? LibpqSettings.Apply(words)
             : ReadNpgsql(text);
-        CheckWhatIsShown(settings);
+        CheckLoggedValues(settings);
         if (!settings.ShouldSerialize("GSS Encryption Mode"))
         {
             // By default Npgsql tries Kerberos first, which takes time and causes a warning where Kerberos is not
@@ -33,7 +33,7 @@ public static class ConnectionStringReader
         return settings;
     }
 
-    internal static DatabaseRefusedException Refused(string problem) => new($"The connection string is invalid: {problem}");
+    internal static DatabaseRefusedException Rejected(string problem) => new($"The connection string is invalid: {problem}");
 
     private static NpgsqlConnectionStringBuilder ReadNpgsql(string text)
     {
@@ -44,7 +44,7 @@ public static class ConnectionStringReader
         }
         catch (ArgumentException)
         {
-            throw Refused($"expected the format Host=…;Username=…;Password=…;Database=…. {QuoteHint}");
+            throw Rejected($"expected the format Host=…;Username=…;Password=…;Database=…. {QuoteHint}");
         }
 
         NpgsqlConnectionStringBuilder settings = new();
@@ -53,7 +53,7 @@ public static class ConnectionStringReader
         {
             if (!settings.ContainsKey(key))
             {
-                throw Refused($"{place} has an unknown name. {QuoteHint}");
+                throw Rejected($"{place} has an unknown name. {QuoteHint}");
             }
 
             Set(settings, key, (string)given[key]);
@@ -75,13 +75,13 @@ public static class ConnectionStringReader
         {
             // Do not include the value or the inner exception, whose message contains the value. The value could be a
             // password.
-            throw Refused($"the value of {key} is not valid.");
+            throw Rejected($"the value of {key} is not valid.");
         }
     }
 
     // The host, database and user name appear in logs and messages. Reject any of them that looks as if a missing
     // separator has merged a password into it.
-    private static void CheckWhatIsShown(NpgsqlConnectionStringBuilder settings)
+    private static void CheckLoggedValues(NpgsqlConnectionStringBuilder settings)
     {
         foreach ((string name, string? value) in new[]
             { ("Host", settings.Host), ("Database", settings.Database), ("Username", settings.Username) })
@@ -90,7 +90,7 @@ public static class ConnectionStringReader
             if (value?.Contains('=', StringComparison.Ordinal) == true
                 || (name == "Host" && !isFolder && value?.Any(char.IsWhiteSpace) == true))
             {
-                throw Refused($"the {name} value appears to contain other settings. Separate settings with a semicolon. {QuoteHint}");
+                throw Rejected($"the {name} value appears to contain other settings. Separate settings with a semicolon. {QuoteHint}");
             }
 
             // Reject values such as "me:secret" and "me:secret@db", which come from a URI without its scheme. Allow
@@ -99,7 +99,7 @@ public static class ConnectionStringReader
             bool hasAt = value?.Contains('@', StringComparison.Ordinal) == true;
             if (name == "Host" ? hasAt && !isFolder : hasColon && (hasAt || (name == "Username" && settings.Password is null)))
             {
-                throw Refused($"the {name} value appears to contain a password. Specify the password separately as Password='…'.");
+                throw Rejected($"the {name} value appears to contain a password. Specify the password separately as Password='…'.");
             }
         }
     }

@@ -23,7 +23,7 @@ internal static partial class ConnectionUri
         (string authority, string database) = Cut(rest, '/');
         if (database.AsSpan().ContainsAny('@', '/'))
         {
-            throw ConnectionStringReader.Refused($"the database name or the password contains / or @. {EncodeHint}");
+            throw ConnectionStringReader.Rejected($"the database name or the password contains / or @. {EncodeHint}");
         }
 
         List<KeyValuePair<string, string>> settings = [];
@@ -52,7 +52,7 @@ internal static partial class ConnectionUri
             string port = hasPort ? server[(colon + 1)..] : "";
             if (!port.All(char.IsAsciiDigit))
             {
-                throw ConnectionStringReader.Refused($"the port is not a number. {EncodeHint}");
+                throw ConnectionStringReader.Rejected($"the port is not a number. {EncodeHint}");
             }
 
             Add("host", (hasPort ? server[..colon] : server).Trim('[', ']'));

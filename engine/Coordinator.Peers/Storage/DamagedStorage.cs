@@ -17,7 +17,7 @@ internal static class DamagedStorage
         CorruptRowException damaged => damaged.Row,
         // These codes cover a page with a wrong checksum or header, a truncated file, missing chunks of a value, and an
         // index that contradicts its table.
-        PostgresException { SqlState: PostgresErrorCodes.DataCorrupted or PostgresErrorCodes.IndexCorrupted } said => DescribeAnswer(said),
+        PostgresException { SqlState: PostgresErrorCodes.DataCorrupted or PostgresErrorCodes.IndexCorrupted } said => DescribeResponse(said),
         _ => null,
     };
 
@@ -26,13 +26,13 @@ internal static class DamagedStorage
     /// errors. A disk or network volume can fail briefly. Without page checksums, a corrupt page can also cause
     /// arbitrary errors.
     /// </summary>
-    public static string? DescribeIfItLasts(Exception problem) => problem is PostgresException
+    public static string? DescribeIfPersistent(Exception problem) => problem is PostgresException
     {
         SqlState: PostgresErrorCodes.InternalError or PostgresErrorCodes.SystemError or PostgresErrorCodes.IoError
             or PostgresErrorCodes.UndefinedFile,
     } said
-        ? DescribeAnswer(said)
+        ? DescribeResponse(said)
         : null;
 
-    private static string DescribeAnswer(PostgresException said) => $"PostgreSQL cannot read the data: {said.MessageText} ({said.SqlState})";
+    private static string DescribeResponse(PostgresException said) => $"PostgreSQL cannot read the data: {said.MessageText} ({said.SqlState})";
 }

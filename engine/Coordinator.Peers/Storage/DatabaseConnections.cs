@@ -6,8 +6,8 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>The connection pool of one database.</summary>
 /// <remarks>
-/// Invariants: the settings of every connection were verified when it was opened (safety rule 7). No connection is handed out
-/// while the last health check rejects the server.
+/// Invariants: the settings of every connection were verified when it was opened (safety rule 7). No connection is
+/// handed out while the last health check rejects the server.
 /// </remarks>
 internal sealed class DatabaseConnections : IAsyncDisposable
 {
@@ -17,13 +17,13 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     /// The lowest disk throughput that command timeouts allow for. It applies to reads and to writes, including
     /// PostgreSQL's write-ahead log.
     /// </summary>
-    private const int BytesPerSecondMin = 2 * 1024 * 1024;
+    private const int MinBytesPerSecond = 2 * 1024 * 1024;
 
     private readonly NpgsqlDataSource _source;
     private readonly DatabaseReconnectBackoff _reconnection;
-    private readonly SemaphoreSlim _shared = new(ConnectionSettings.SharedMax);
+    private readonly SemaphoreSlim _shared = new(ConnectionSettings.MaxShared);
     private readonly TimeProvider _time;
-    private volatile IReadOnlyList<string> _refusals = [];
+    private volatile IReadOnlyList<string> _rejections = [];
     private volatile PostgresNotice? _warning;
     private int _generation;
 
@@ -49,10 +49,10 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     /// The unmet server requirements that the health check found. While the list is not empty, only the health check
     /// can access the database.
     /// </summary>
-    public IReadOnlyList<string> Refusals
+    public IReadOnlyList<string> Rejections
     {
-        get => _refusals;
-        set => _refusals = value;
+        get => _rejections;
+        set => _rejections = value;
     }
 
     /// <summary>
@@ -78,7 +78,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         if (await ServerRequirements.ReadAsync(connection) is { IsReadOnly: true } settings)
         {
             Discard();
-            throw Refused(settings.Refusals());
+            throw Rejected(settings.Rejections());
         }
     }
 
@@ -90,8 +90,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     public PostgresNotice? TakeWarning() => Interlocked.Exchange(ref _warning, null);
 
     public Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>
-        _refusals is { Count: > 0 } refusals
-            ? Task.FromException<NpgsqlConnection>(Refused(refusals))
+        _rejections is { Count: > 0 } rejections
+            ? Task.FromException<NpgsqlConnection>(Rejected(rejections))
             : OpenForCheckAsync(cancellationToken);
 
     /// <summary>Opens a connection even if the last health check rejected the server.</summary>
@@ -108,7 +108,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         {
             _reconnection.Failed();
             throw new NpgsqlException(
-                $"The PostgreSQL server has no free connection for this Coordinator server, which uses up to 20. Increase max_connections or the connection limit of the role or database. PostgreSQL reported: {e.MessageText}.",
+                $"The PostgreSQL server has no free connection for this Coordinator server, which uses up to 20. "
+                + $"Increase max_connections or the connection limit of the role or database. PostgreSQL reported: {e.MessageText}.",
                 e);
         }
         catch (Exception e) when (e is not OperationCanceledException)
@@ -157,7 +158,7 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     /// Returns the extra time that a command gets for reading or writing the given number of bytes. Without it, a large
     /// command on a slow disk would always time out.
     /// </summary>
-    public static TimeSpan TimeFor(long bytes) => TimeSpan.FromSeconds((double)bytes / BytesPerSecondMin);
+    public static TimeSpan TimeFor(long bytes) => TimeSpan.FromSeconds((double)bytes / MinBytesPerSecond);
 
     /// <summary>Returns whether <paramref name="e"/> indicates an unavailable database rather than a bug.</summary>
     public static bool IsFault(Exception e) =>
@@ -166,16 +167,16 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _source.DisposeAsync();
 
-    internal static DatabaseRefusedException Refused(IReadOnlyList<string> refusals) =>
-        new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", refusals)}.") { Refusals = refusals };
+    internal static DatabaseRefusedException Rejected(IReadOnlyList<string> rejections) =>
+        new($"The PostgreSQL server does not meet the requirements: {string.Join("; ", rejections)}.") { Rejections = rejections };
 
     private static async Task VerifyAsync(NpgsqlConnection connection)
     {
         _ = ConnectionSocket.Of(connection);
         ServerRequirements settings = await ServerRequirements.ReadAsync(connection);
-        if (settings.Refusals() is { Count: > 0 } refusals)
+        if (settings.Rejections() is { Count: > 0 } rejections)
         {
-            throw Refused(refusals);
+            throw Rejected(rejections);
         }
 
         // Disable the session and transaction timeouts. If they are set on the role or database, they would close the

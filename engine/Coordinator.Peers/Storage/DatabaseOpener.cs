@@ -37,13 +37,13 @@ internal static class DatabaseOpener
     }
 
     /// <summary>
-    /// Retries <paramref name="open"/> until PostgreSQL is available or <paramref name="patience"/> has elapsed. A
+    /// Retries <paramref name="open"/> until PostgreSQL is available or <paramref name="timeout"/> has elapsed. A
     /// permanent error, such as a failed login, is thrown immediately.
     /// </summary>
     public static async Task WaitAsync(
-        Func<Task> open, TimeSpan patience, TimeSpan pause, TimeProvider time, ILogger log, CancellationToken cancellationToken)
+        Func<Task> open, TimeSpan timeout, TimeSpan pause, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
-        string? told = null;
+        string? reported = null;
         for (long started = time.GetTimestamp(); ; await Task.Delay(pause, time, cancellationToken))
         {
             try
@@ -51,15 +51,15 @@ internal static class DatabaseOpener
                 await open();
                 return;
             }
-            catch (Exception e) when (IsDelay(e) && time.GetElapsedTime(started) < patience)
+            catch (Exception e) when (IsDelay(e) && time.GetElapsedTime(started) < timeout)
             {
-                if (e.Message != told)
-                    StorageLog.OpenWaits(log, told = e.Message);
+                if (e.Message != reported)
+                    StorageLog.OpenWaits(log, reported = e.Message);
             }
         }
     }
 
-    private static bool IsDelay(Exception e) => e is PostgresException told
-        ? told.SqlState == PostgresErrorCodes.CannotConnectNow || told.IsTransient
+    private static bool IsDelay(Exception e) => e is PostgresException reported
+        ? reported.SqlState == PostgresErrorCodes.CannotConnectNow || reported.IsTransient
         : e is not DatabaseRefusedException && DatabaseConnections.IsFault(e);
 }

@@ -4,7 +4,7 @@ namespace Coordinator.Peers.Storage;
 /// An exponential backoff with jitter that all connections to one database share. After a failure, every caller waits
 /// for the delay. This type is thread-safe.
 /// </summary>
-internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delayMax, TimeProvider time)
+internal sealed class DatabaseReconnectBackoff(TimeSpan minDelay, TimeSpan maxDelay, TimeProvider time)
 {
     private readonly Lock _gate = new();
     private TimeSpan _delay;
@@ -32,7 +32,7 @@ internal sealed class DatabaseReconnectBackoff(TimeSpan delayMin, TimeSpan delay
                 return;
             }
 
-            double doubled = Math.Clamp(_delay.TotalSeconds * 2, delayMin.TotalSeconds, delayMax.TotalSeconds);
+            double doubled = Math.Clamp(_delay.TotalSeconds * 2, minDelay.TotalSeconds, maxDelay.TotalSeconds);
             _delay = TimeSpan.FromSeconds(doubled * (0.75 + (0.25 * Random.Shared.NextDouble())));
             _since = time.GetTimestamp();
         }

@@ -16,18 +16,21 @@ public class DatabaseRefusedException : Exception
     {
     }
 
-    /// <summary>The server requirements that are not met, or null if the database was rejected for another reason.</summary>
-    internal IReadOnlyList<string>? Refusals { get; init; }
+    /// <summary>
+    /// The server requirements that are not met, or null if the database was rejected for another reason.
+    /// </summary>
+    internal IReadOnlyList<string>? Rejections { get; init; }
 }
 
 /// <summary>The exception that is thrown when the schema was written by a newer version of Coordinator.</summary>
 public sealed class SchemaTooNewException(int stored, int known)
     : DatabaseRefusedException(
-        $"The database schema has version {stored}, but this build supports only versions up to {known}. Run a newer version of Coordinator, or use another database.");
+        $"The database schema has version {stored}, but this build supports only versions up to {known}. "
+        + $"Run a newer version of Coordinator, or use another database.");
 
 /// <summary>
-/// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (safety rule 1).
-/// The database is unchanged.
+/// The exception that is thrown when a bootstrap finds that the database already contains a cluster or peers (safety
+/// rule 1). The database is unchanged.
 /// </summary>
 public sealed class AlreadyBootstrappedException(string found)
     : DatabaseRefusedException(

@@ -78,9 +78,9 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
     {
         try
         {
-            if (connections.Refusals is { Count: > 0 } refusals)
+            if (connections.Rejections is { Count: > 0 } rejections)
             {
-                throw DatabaseConnections.Refused(refusals);
+                throw DatabaseConnections.Rejected(rejections);
             }
 
             if (connections.Generation is var generation && generation != _generation)

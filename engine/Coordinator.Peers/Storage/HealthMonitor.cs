@@ -57,7 +57,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
             do
             {
                 Apply(await CheckAsync());
-                TellWarning();
+                LogServerWarning();
                 bool isInOrder = _health is { Available: true, Refusals.Count: 0 };
                 timer.Period = !isInOrder && FaultInterval < _options.CheckInterval ? FaultInterval : _options.CheckInterval;
             }
@@ -79,7 +79,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
         }
         catch (DatabaseRefusedException e)
         {
-            return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Refusals ?? [e.Message] };
+            return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Rejections ?? [e.Message] };
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
@@ -129,7 +129,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
         }
 
         return new DatabaseHealth(
-            _connections.Time.GetUtcNow(), true, settings.Refusals(), oldest, oldest > _options.SnapshotAgeAlarm)
+            _connections.Time.GetUtcNow(), true, settings.Rejections(), oldest, oldest > _options.SnapshotAgeAlarm)
         {
             System = system,
             ClockOffset = offset,
@@ -141,14 +141,14 @@ internal sealed class HealthMonitor : IAsyncDisposable
     {
         await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
         DateTimeOffset asked = _connections.Time.GetUtcNow();
-        var told = (DateTime)(await command.ExecuteScalarAsync())!;
-        return ClockOffset.AtLeast(asked, told, _connections.Time.GetUtcNow());
+        var reported = (DateTime)(await command.ExecuteScalarAsync())!;
+        return ClockOffset.AtLeast(asked, reported, _connections.Time.GetUtcNow());
     }
 
     /// <summary>
     /// Logs the latest server warning unless it repeats the previous one, because a warning can occur on every write.
     /// </summary>
-    private void TellWarning()
+    private void LogServerWarning()
     {
         PostgresNotice? warning = _connections.TakeWarning();
         if (warning is not null && warning.Routine != _warnedBy)
@@ -164,14 +164,14 @@ internal sealed class HealthMonitor : IAsyncDisposable
         DatabaseHealth before = _health;
         // Update the connection pool before publishing the health. A caller that sees the new health then finds that
         // writes are already rejected or accepted accordingly.
-        _connections.Refusals = found.Refusals;
+        _connections.Rejections = found.Refusals;
         _health = found;
-        bool refusalsDiffer = !found.Refusals.SequenceEqual(before.Refusals);
-        if (refusalsDiffer && found.Refusals.Count > 0)
+        bool rejectionsDiffer = !found.Refusals.SequenceEqual(before.Refusals);
+        if (rejectionsDiffer && found.Refusals.Count > 0)
         {
             StorageLog.ServerRefused(_log, string.Join("; ", found.Refusals));
         }
-        else if (refusalsDiffer)
+        else if (rejectionsDiffer)
         {
             StorageLog.ServerAccepted(_log);
         }
@@ -191,7 +191,7 @@ internal sealed class HealthMonitor : IAsyncDisposable
             StorageLog.ClockDiffers(_log, found.ClockOffset!.Value);
         }
 
-        if (refusalsDiffer || found.SnapshotAlarm != before.SnapshotAlarm || found.Available != before.Available
+        if (rejectionsDiffer || found.SnapshotAlarm != before.SnapshotAlarm || found.Available != before.Available
             || found.System != before.System)
         {
             _changed(found);

@@ -30,7 +30,7 @@ internal sealed class LastServerWarning
     /// <summary>
     /// Returns whether the warning concerns the commit. A warning without a source file is assumed to concern it.
     /// </summary>
-    private static bool IsOfCommit(PostgresNotice notice) =>
+    private static bool ConcernsCommit(PostgresNotice notice) =>
         string.IsNullOrEmpty(notice.File) || notice.File.EndsWith(WaitForStandby, StringComparison.Ordinal);
 
     private void Noticed(object sender, NpgsqlNoticeEventArgs args)
@@ -41,7 +41,7 @@ internal sealed class LastServerWarning
             return;
         }
 
-        if (IsOfCommit(notice))
+        if (ConcernsCommit(notice))
         {
             Last = $"{notice.SqlState}: {notice.MessageText}";
         }

@@ -32,7 +32,7 @@ internal static class LibpqSettings
     /// The settings that are ignored. Coordinator sets its own timeouts, and the other settings have no effect with a
     /// single primary server.
     /// </summary>
-    private static readonly HashSet<string> OfNoEffect = new(StringComparer.Ordinal)
+    private static readonly HashSet<string> IgnoredSettings = new(StringComparer.Ordinal)
     {
         "connect_timeout", "keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout",
         "client_encoding", "fallback_application_name", "target_session_attrs", "load_balance_hosts", "sslcompression",
@@ -46,7 +46,7 @@ internal static class LibpqSettings
     };
 
     public static bool IsKnown(string name) =>
-        SameInNpgsql.ContainsKey(name) || OfNoEffect.Contains(name) || NotSupported.Contains(name);
+        SameInNpgsql.ContainsKey(name) || IgnoredSettings.Contains(name) || NotSupported.Contains(name);
 
     public static NpgsqlConnectionStringBuilder Apply(IEnumerable<KeyValuePair<string, string>> given)
     {
@@ -56,7 +56,7 @@ internal static class LibpqSettings
         {
             if (NotSupported.Contains(name))
             {
-                throw ConnectionStringReader.Refused($"{name} is not supported.");
+                throw ConnectionStringReader.Rejected($"{name} is not supported.");
             }
 
             if (SameInNpgsql.TryGetValue(name, out string? key))
@@ -69,21 +69,21 @@ internal static class LibpqSettings
                 // "ssl" is the JDBC name of this setting.
                 settings.SslMode = value == "true" ? SslMode.Require : SslMode.Prefer;
             }
-            else if (!OfNoEffect.Contains(name))
+            else if (!IgnoredSettings.Contains(name))
             {
-                throw ConnectionStringReader.Refused($"{place} has an unknown name.");
+                throw ConnectionStringReader.Rejected($"{place} has an unknown name.");
             }
 
             place = $"the setting after {name}";
         }
 
-        HeedRootCertificate(settings);
+        ApplyRootCertificate(settings);
         return settings;
     }
 
     // Match the behavior of libpq, which verifies the server against a specified root certificate even if sslmode does
     // not request verification.
-    private static void HeedRootCertificate(NpgsqlConnectionStringBuilder settings)
+    private static void ApplyRootCertificate(NpgsqlConnectionStringBuilder settings)
     {
         if (settings.RootCertificate == "system")
         {

@@ -23,13 +23,13 @@ internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[]
     /// The maximum number of entries per row. This limit is part of the stored format, because log compaction searches
     /// only this many indexes ahead for the row that it must truncate.
     /// </summary>
-    public const int EntriesMax = 256;
+    public const int MaxEntries = 256;
 
     /// <summary>
     /// The maximum row size that fits in one page. PostgreSQL splits a larger row into 2 kB chunks, each stored as a
     /// separate row.
     /// </summary>
-    private const int BytesMax = 8_000;
+    private const int MaxBytes = 8_000;
 
     private const int StampAt = 8, ChecksumAt = 16, LengthAt = 20, TypeAt = 24, DataAt = 25;
 
@@ -43,7 +43,7 @@ internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[]
             int length = sizeof(long);
             do
                 length += DataAt + entries[to++].Data.Length;
-            while (to < entries.Count && to - from < EntriesMax && length + DataAt + entries[to].Data.Length <= BytesMax);
+            while (to < entries.Count && to - from < MaxEntries && length + DataAt + entries[to].Data.Length <= MaxBytes);
 
             byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
             BinaryPrimitives.WriteInt64BigEndian(bytes, entries[from].Index);

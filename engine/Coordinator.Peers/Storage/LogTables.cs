@@ -16,7 +16,7 @@ internal static class LogTables
     /// An upper bound on the size of one peer's log. It exceeds what a leader retains for a follower that is catching
     /// up, including page overhead.
     /// </summary>
-    private const long BytesOfOnePeerMax = 4L << 30;
+    private const long MaxBytesOfOnePeer = 4L << 30;
 
     public static async Task<bool> HasBatchesAsync(NpgsqlConnection connection)
     {
@@ -41,6 +41,6 @@ internal static class LogTables
             WHERE relname IN ('log', 'log_batch') AND relnamespace = to_regnamespace('coordinator')
             """,
             connection);
-        return Math.Min((long)(await command.ExecuteScalarAsync())!, BytesOfOnePeerMax);
+        return Math.Min((long)(await command.ExecuteScalarAsync())!, MaxBytesOfOnePeer);
     }
 }

@@ -66,8 +66,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(ClusterStore.ReadAsync, cancellationToken);
 
     /// <summary>
-    /// Writes the cluster and its peers in one transaction (safety rule 1). After any exception that is not listed here, the
-    /// transaction may have committed, so read the cluster again.
+    /// Writes the cluster and its peers in one transaction (safety rule 1). After any exception that is not listed
+    /// here, the transaction may have committed, so read the cluster again.
     /// </summary>
     /// <param name="restored">
     /// The description of the restored snapshots that <see cref="ReadRestoredAsync"/> later returns, or
@@ -95,8 +95,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         async connection =>
         {
             await using var command = new NpgsqlCommand("SELECT clock_timestamp()", connection);
-            DateTimeOffset told = (DateTime)(await command.ExecuteScalarAsync())!, own = _connections.Time.GetUtcNow();
-            return told > own ? told : own;
+            DateTimeOffset reported = (DateTime)(await command.ExecuteScalarAsync())!, own = _connections.Time.GetUtcNow();
+            return reported > own ? reported : own;
         },
         cancellationToken);
 
@@ -148,8 +148,8 @@ public sealed class PeerDatabase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Writes the rows of a new, empty peer (safety rule 1). After any exception that is not listed here, the write may have
-    /// committed, so retry with the same <paramref name="storageId"/>.
+    /// Writes the rows of a new, empty peer (safety rule 1). After any exception that is not listed here, the write may
+    /// have committed, so retry with the same <paramref name="storageId"/>.
     /// </summary>
     /// <param name="storageId">The random storage ID, as listed in the replicated membership.</param>
     /// <param name="blankSnapshot">An empty state, which is stored at index 0 and term 0.</param>
@@ -193,9 +193,9 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group: null), cancellationToken);
 
     /// <summary>
-    /// Deletes all data of a peer that has left its group. Its ID is never reused (safety rule 1). This method is idempotent,
-    /// so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read once the
-    /// peer's row is gone.
+    /// Deletes all data of a peer that has left its group. Its ID is never reused (safety rule 1). This method is
+    /// idempotent, so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read
+    /// once the peer's row is gone.
     /// </summary>
     /// <param name="storageId">
     /// The storage ID of the removed peer. It protects a different peer that has the same peer ID in this database.
@@ -261,8 +261,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         _activations.ReactivateAsync(key, epoch, acknowledgedWriteSeq, owner, cancellationToken);
 
     /// <summary>
-    /// Stores a write, batched with the writes of other peers into one statement (safety rule 3). The write is never canceled,
-    /// and database failures are returned as outcomes.
+    /// Stores a write, batched with the writes of other peers into one statement (safety rule 3). The write is never
+    /// canceled, and database failures are returned as outcomes.
     /// </summary>
     /// <exception cref="InvalidOperationException">The peer already has a write in flight.</exception>
     /// <exception cref="ArgumentException">The write is inconsistent.</exception>
@@ -308,7 +308,7 @@ public sealed class PeerDatabase : IAsyncDisposable
             {
             }
 
-            while (await _connections.UseAsync(SnapshotChunks.DeleteOwnerlessAsync, cancellationToken))
+            while (await _connections.UseAsync(SnapshotChunks.DeleteOrphanedAsync, cancellationToken))
             {
             }
         }

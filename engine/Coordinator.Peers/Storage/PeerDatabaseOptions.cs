@@ -14,8 +14,8 @@ public sealed record PeerDatabaseOptions
 
     /// <summary>
     /// The connection string, in any format that <see cref="ConnectionStringReader"/> supports. It must point directly
-    /// to one server, because connection poolers are rejected (safety rule 7). Its timeout, pooling and prepared statement
-    /// settings are overridden.
+    /// to one server, because connection poolers are rejected (safety rule 7). Its timeout, pooling and prepared
+    /// statement settings are overridden.
     /// </summary>
     public required string ConnectionString { get; init; }
 

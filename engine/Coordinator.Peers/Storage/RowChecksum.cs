@@ -4,7 +4,8 @@ using System.Numerics;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Computes a CRC-32C over the fields of a row, including its key (safety rule 9). The value is stored as a signed integer.
+/// Computes a CRC-32C over the fields of a row, including its key (safety rule 9). The value is stored as a signed
+/// integer.
 /// </summary>
 /// <remarks>
 /// Invariant: fields have a fixed order and are either fixed-length or length-prefixed, so two different rows of a

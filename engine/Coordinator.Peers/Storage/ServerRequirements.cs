@@ -13,10 +13,12 @@ internal sealed record ServerRequirements(
     string StatementTimeout,
     int ServerVersion)
 {
-    private const int ServerVersionMin = 140000;
+    private const int MinServerVersion = 140000;
     private const int TimeoutSeconds = 5;
 
-    /// <summary>Whether this session, or a new session with the same connection string, is read-only by default.</summary>
+    /// <summary>
+    /// Whether this session, or a new session with the same connection string, is read-only by default.
+    /// </summary>
     public bool IsReadOnly { get; init; }
 
     public static async Task<ServerRequirements> ReadAsync(NpgsqlConnection connection)
@@ -53,46 +55,48 @@ internal sealed record ServerRequirements(
     /// Returns the reasons why this server must not be written to. The list is empty if the server meets all
     /// requirements.
     /// </summary>
-    public IReadOnlyList<string> Refusals()
+    public IReadOnlyList<string> Rejections()
     {
-        var refusals = new List<string>();
-        if (ServerVersion < ServerVersionMin)
+        var rejections = new List<string>();
+        if (ServerVersion < MinServerVersion)
         {
-            refusals.Add($"PostgreSQL {ServerVersion / 10000} is not supported (use PostgreSQL 14 or newer)");
+            rejections.Add($"PostgreSQL {ServerVersion / 10000} is not supported (use PostgreSQL 14 or newer)");
         }
 
         if (Fsync != "on")
         {
-            refusals.Add($"fsync is {Fsync}, so a machine crash would corrupt stored data (set fsync = on)");
+            rejections.Add($"fsync is {Fsync}, so a machine crash would corrupt stored data (set fsync = on)");
         }
 
         if (FullPageWrites != "on")
         {
-            refusals.Add($"full_page_writes is {FullPageWrites}, so a torn page would lose rows (set full_page_writes = on)");
+            rejections.Add($"full_page_writes is {FullPageWrites}, so a torn page would lose rows (set full_page_writes = on)");
         }
 
         if (InRecovery)
         {
-            refusals.Add("the server is a standby in recovery (connect to the primary)");
+            rejections.Add("the server is a standby in recovery (connect to the primary)");
         }
         else if (IsReadOnly)
         {
-            refusals.Add("the database is read-only because default_transaction_read_only is on (connect to the database that accepts writes)");
+            rejections.Add("the database is read-only because default_transaction_read_only is on (connect to the database that accepts writes)");
         }
 
         // This session requested both settings at startup, so different values mean that a proxy dropped them.
         if (SynchronousCommit != "on" || StatementTimeout != "0")
         {
-            refusals.Add(
-                $"the session has synchronous_commit = {SynchronousCommit} and statement_timeout = {StatementTimeout} instead of the requested values, which indicates an unsupported connection pooler (connect to the server directly)");
+            rejections.Add(
+                $"the session has synchronous_commit = {SynchronousCommit} and statement_timeout = {StatementTimeout} instead "
+                + $"of the requested values, which indicates an unsupported connection pooler (connect to the server directly)");
         }
 
         if (BackendId != ConnectedBackendId)
         {
-            refusals.Add(
-                $"backend {BackendId} responded on a connection to backend {ConnectedBackendId}, which indicates an unsupported connection pooler (connect to the server directly)");
+            rejections.Add(
+                $"backend {BackendId} responded on a connection to backend {ConnectedBackendId}, which indicates an unsupported "
+                + $"connection pooler (connect to the server directly)");
         }
 
-        return refusals;
+        return rejections;
     }
 }

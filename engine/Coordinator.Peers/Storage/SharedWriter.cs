@@ -18,7 +18,7 @@ internal sealed class SharedWriter : IAsyncDisposable
     /// The assumed maximum size of a log that a leader's snapshot replaces. A former leader may have retained this much
     /// for its followers.
     /// </summary>
-    private const long ReplacedBytesMax = 1L << 30;
+    private const long MaxReplacedBytes = 1L << 30;
 
     private readonly DatabaseConnections _connections;
     private readonly PeerDatabaseOptions _options;
@@ -121,9 +121,9 @@ internal sealed class SharedWriter : IAsyncDisposable
         {
             // Send nothing if the last health check found that PostgreSQL does not meet the requirements, even if a
             // connection is already open.
-            if (_connections.Refusals is { Count: > 0 } refusals)
+            if (_connections.Rejections is { Count: > 0 } rejections)
             {
-                throw DatabaseConnections.Refused(refusals);
+                throw DatabaseConnections.Rejected(rejections);
             }
 
             await PrepareAsync(writes);
@@ -189,7 +189,7 @@ internal sealed class SharedWriter : IAsyncDisposable
     /// and would otherwise retry the same timed-out write forever.
     /// </summary>
     private TimeSpan TimeoutOf(IReadOnlyList<PeerWrite> writes) => _options.WriteTimeout + DatabaseConnections.TimeFor(
-        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? ReplacedBytesMax : 0)));
+        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
 
     // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
     // middle of the commit (57P01, 57P02), and 40003 explicitly means that the outcome is unknown.

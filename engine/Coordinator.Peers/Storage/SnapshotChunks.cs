@@ -25,7 +25,7 @@ internal static class SnapshotChunks
     /// The number of chunks deleted per command. Even full-size chunks on a slow disk are deleted within the command
     /// timeout.
     /// </summary>
-    private const int DeletedAtOnce = 16;
+    private const int DeleteBatchSize = 16;
 
     public static ReadOnlyMemory<byte> Slice(ReadOnlyMemory<byte> data, int chunk)
     {
@@ -66,7 +66,7 @@ internal static class SnapshotChunks
                   AND (c.epoch, c.snapshot_id) <> ($4, $5)
                 """),
             connection);
-        command.Add(DeletedAtOnce).Add(key.Group).Add(key.Peer.Value).Add(keep.Epoch).Add(keep.Id);
+        command.Add(DeleteBatchSize).Add(key.Group).Add(key.Peer.Value).Add(keep.Epoch).Add(keep.Id);
         return DeleteAsync(command);
     }
 
@@ -75,12 +75,12 @@ internal static class SnapshotChunks
     /// removed. Deleting them is safe, because a new row is always inserted together with its first chunks.
     /// </summary>
     /// <returns><see langword="true"/> if more chunks may remain.</returns>
-    public static Task<bool> DeleteOwnerlessAsync(NpgsqlConnection connection)
+    public static Task<bool> DeleteOrphanedAsync(NpgsqlConnection connection)
     {
         var command = new NpgsqlCommand(
             DeleteSql("WHERE NOT EXISTS (SELECT FROM coordinator.peer p WHERE p.group_id = c.group_id AND p.peer_id = c.peer_id)"),
             connection);
-        command.Add(DeletedAtOnce);
+        command.Add(DeleteBatchSize);
         return DeleteAsync(command);
     }
 
@@ -97,7 +97,7 @@ internal static class SnapshotChunks
     private static async Task<bool> DeleteAsync(NpgsqlCommand command)
     {
         await using (command)
-            return await command.ExecuteNonQueryAsync() == DeletedAtOnce;
+            return await command.ExecuteNonQueryAsync() == DeleteBatchSize;
     }
 
     public static async Task<ReadOnlyMemory<byte>> ReadAsync(

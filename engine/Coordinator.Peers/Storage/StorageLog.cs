@@ -56,11 +56,13 @@ internal static partial class StorageLog
     public static partial void ServerAccepted(ILogger log);
 
     [LoggerMessage(2014, LogLevel.Warning,
-        "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). Writes slow down until the snapshot is released")]
+        "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). "
+        + "Writes slow down until the snapshot is released")]
     public static partial void OldSnapshot(ILogger log, TimeSpan age, TimeSpan alarm);
 
     [LoggerMessage(2019, LogLevel.Warning,
-        "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. Grant pg_read_all_stats to the role")]
+        "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. "
+        + "Grant pg_read_all_stats to the role")]
     public static partial void SnapshotsHidden(ILogger log);
 
     [LoggerMessage(2020, LogLevel.Warning,

@@ -5,13 +5,13 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Enforces a timeout on a command by closing its socket (safety rule 7). After a timeout, the connection is unusable and the
-/// outcome of the command is unknown.
+/// Enforces a timeout on a command by closing its socket (safety rule 7). After a timeout, the connection is unusable
+/// and the outcome of the command is unknown.
 /// </summary>
 internal static class Watchdog
 {
     // How long to wait for the command to notice the closed socket. After that, the command is abandoned.
-    private static readonly TimeSpan Surfacing = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan AbortTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs a command, and closes the socket on timeout or cancellation.</summary>
     /// <exception cref="NpgsqlException">The connection broke, or the server returned an error.</exception>
@@ -45,7 +45,7 @@ internal static class Watchdog
         }
 
         socket.Dispose();
-        await ((Task)running.WaitAsync(Surfacing, time, CancellationToken.None))
+        await ((Task)running.WaitAsync(AbortTimeout, time, CancellationToken.None))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
         throw new TimeoutException($"PostgreSQL did not respond within {timeout}. The connection was closed.");

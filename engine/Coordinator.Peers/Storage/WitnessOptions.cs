@@ -34,18 +34,18 @@ public sealed record WitnessOptions
     /// Creates the durability marker for a peer and storage ID in a table that all silos can reach. If
     /// <see langword="null"/>, <see cref="Folder"/> is used.
     /// </summary>
-    internal Func<PeerKey, Guid, IWitness>? Rows { get; init; }
+    internal Func<PeerKey, Guid, IDurabilityMarker>? Rows { get; init; }
 
     /// <summary>
     /// A callback that returns whether the table of durability markers shows that any peer has voted or acknowledged an
     /// entry. It is <see langword="null"/> if there is no such table.
     /// </summary>
-    internal Func<CancellationToken, Task<bool>>? KnowPromisesAsync { get; init; }
+    internal Func<CancellationToken, Task<bool>>? HasPromisesAsync { get; init; }
 
     /// <summary>Whether durability markers are kept.</summary>
     internal bool IsKept => Rows is not null || Folder is not null;
 
     /// <summary>Returns the peer's durability marker, or <see langword="null"/> if markers are not kept.</summary>
-    internal IWitness? Of(PeerKey key, Guid storageId) =>
-        Rows?.Invoke(key, storageId) ?? (Folder is null ? null : new WitnessFile(Folder, storageId));
+    internal IDurabilityMarker? Of(PeerKey key, Guid storageId) =>
+        Rows?.Invoke(key, storageId) ?? (Folder is null ? null : new DurabilityMarkerFile(Folder, storageId));
 }

@@ -123,7 +123,7 @@ internal sealed class WriteStatement : IAsyncDisposable
                 WHERE group_id = u.group_id AND peer_id = u.peer_id AND last_index > u.keep_through
                 UNION SELECT ctid, first_index, last_index FROM coordinator.log_batch
                 WHERE group_id = u.group_id AND peer_id = u.peer_id AND first_index <= u.drop_through
-                  AND last_index > u.dropped_before AND last_index <= u.drop_through + {LogBatch.EntriesMax}) b
+                  AND last_index > u.dropped_before AND last_index <= u.drop_through + {LogBatch.MaxEntries}) b
         ),
         kept AS MATERIALIZED (SELECT * FROM narrowed WHERE first_index <= last_index),
         dropped_batches AS (
@@ -194,7 +194,9 @@ internal sealed class WriteStatement : IAsyncDisposable
     /// Executes the writes and returns their outcomes in order. After any exception, the writes may have committed or
     /// may still commit.
     /// </summary>
-    /// <exception cref="UnconfirmedException">A synchronous standby did not confirm the writes (safety rule 7).</exception>
+    /// <exception cref="UnconfirmedException">
+    /// A synchronous standby did not confirm the writes (safety rule 7).
+    /// </exception>
     public async Task<WriteOutcome[]> ExecuteAsync(IReadOnlyList<PeerWrite> writes, TimeSpan timeout, TimeProvider time)
     {
         _warnings.Clear();
@@ -222,7 +224,7 @@ internal sealed class WriteStatement : IAsyncDisposable
     private async Task<WriteOutcome[]> SendAsync(IReadOnlyList<PeerWrite> writes)
     {
         WriteOutcome[] outcomes;
-        if (writes.Count <= AppendCommands.PeersMax
+        if (writes.Count <= AppendCommands.MaxPeers
             && writes.Select(_tails.AfterAppend).OfType<long>().ToArray() is { } lastIndexes && lastIndexes.Length == writes.Count)
         {
             outcomes = [.. (await _appends.ExecuteAsync(writes, lastIndexes)).Select(OutcomeOf)];

@@ -14,9 +14,9 @@ internal static class ClockOffset
     /// other clock is behind. If the reported time lies between the local times of the request and the response, the
     /// result is zero.
     /// </summary>
-    public static TimeSpan AtLeast(DateTimeOffset asked, DateTimeOffset told, DateTimeOffset answered) =>
-        told < asked ? told - asked
-        : told > answered ? told - answered
+    public static TimeSpan AtLeast(DateTimeOffset asked, DateTimeOffset reported, DateTimeOffset responded) =>
+        reported < asked ? reported - asked
+        : reported > responded ? reported - responded
         : TimeSpan.Zero;
 
     public static bool IsAlarming(TimeSpan? offset) => offset?.Duration() >= Alarm;

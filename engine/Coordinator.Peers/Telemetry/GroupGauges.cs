@@ -44,14 +44,16 @@ internal sealed class GroupGauges : IDisposable
             group => group.LongWaits()?.Deadlocked);
         OfLeaders("coordinator.group.longest_wait", "s", "The duration of the longest current wait, excluding elections. Updated once a minute.",
             group => group.LongWaits()?.LongestUs / 1_000_000);
-        OfLeaders("coordinator.group.jobs.late", "{job}", "The number of scheduled jobs that have not succeeded in time. Updated once a minute.", group => group.LateJobs());
+        OfLeaders("coordinator.group.jobs.late", "{job}",
+            "The number of scheduled jobs that have not succeeded in time. Updated once a minute.", group => group.LateJobs());
         OfGroups("coordinator.group.keys", "{key}", "The number of configuration keys.", (_, leader) => leader.Keys);
         OfGroups("coordinator.group.configuration.size", "By", "The approximate size of the configuration in a snapshot, excluding its history.",
             (_, leader) => leader.ConfigurationBytes);
 
         OfDatabase("coordinator.database.usable", "{database}", "1 if this server's databases passed their last health check, otherwise 0.",
             health => health is { Available: true, Refusals.Count: 0 } ? 1 : 0);
-        OfDatabase("coordinator.database.snapshot.age", "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot slows down writes.",
+        OfDatabase("coordinator.database.snapshot.age",
+            "s", "The age of the oldest open MVCC snapshot in this server's databases. An old snapshot slows down writes.",
             health => (health.OldestSnapshotAge ?? TimeSpan.Zero).TotalSeconds);
         OfDatabase("coordinator.database.clock.offset", "s", "A lower bound on how far the database servers' clocks are ahead of this machine's clock.",
             health => health.ClockOffset?.TotalSeconds);

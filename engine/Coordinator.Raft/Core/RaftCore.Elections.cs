@@ -77,7 +77,7 @@ internal sealed partial class RaftCore
         {
             Send(id == Id
                 // The peer's own vote counts only after it is durable, like any other vote.
-                ? new Message { Type = VoteAnswer(pre), To = Id, From = Id, Term = term }
+                ? new Message { Type = VoteResponse(pre), To = Id, From = Id, Term = term }
                 : new Message
                 {
                     Type = pre ? MessageType.PreVote : MessageType.Vote,
@@ -98,7 +98,7 @@ internal sealed partial class RaftCore
     /// <remarks>
     /// A learner also votes. It may have been promoted without knowing it yet, and the candidate may need its vote.
     /// </remarks>
-    private void AnswerVoteRequest(Message request)
+    private void RespondToVoteRequest(Message request)
     {
         bool pre = request.Type == MessageType.PreVote;
         bool canVote = Vote == request.From
@@ -107,13 +107,13 @@ internal sealed partial class RaftCore
         bool isUpToDate = new LogPosition(request.Index, request.LogTerm).IsUpToDateWith(Log.Last);
         if (!canVote || !isUpToDate)
         {
-            Reject(request, VoteAnswer(pre));
+            Reject(request, VoteResponse(pre));
             return;
         }
 
         // Respond with the term of the request. For a pre-vote, this peer's own term is lower, and the candidate would
         // ignore a response with that term.
-        Send(new Message { Type = VoteAnswer(pre), To = request.From, From = Id, Term = request.Term });
+        Send(new Message { Type = VoteResponse(pre), To = request.From, From = Id, Term = request.Term });
         _trace?.Invoke($"{Id} grants {request.Type} to {request.From} at term {request.Term}");
         if (!pre)
         {
@@ -132,7 +132,7 @@ internal sealed partial class RaftCore
                 StepFollower(message);
                 break;
             case MessageType.PreVoteResp or MessageType.VoteResp
-                when message.Type == VoteAnswer(State == RaftState.PreCandidate):
+                when message.Type == VoteResponse(State == RaftState.PreCandidate):
                 CountVote(message);
                 break;
             default:
@@ -140,9 +140,9 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void CountVote(Message answer)
+    private void CountVote(Message response)
     {
-        _tracker.RecordVote(answer.From, !answer.Reject);
+        _tracker.RecordVote(response.From, !response.Reject);
         switch (_tracker.TallyVotes())
         {
             case VoteResult.Won when State == RaftState.PreCandidate:
@@ -161,13 +161,13 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void Reject(Message request, MessageType answer)
+    private void Reject(Message request, MessageType response)
     {
         _trace?.Invoke($"{Id} rejects {request.Type} from {request.From} at term {request.Term}; local term {Term}");
-        Send(new Message { Type = answer, To = request.From, From = Id, Term = Term, Reject = true });
+        Send(new Message { Type = response, To = request.From, From = Id, Term = Term, Reject = true });
     }
 
-    private static MessageType VoteAnswer(bool pre) => pre ? MessageType.PreVoteResp : MessageType.VoteResp;
+    private static MessageType VoteResponse(bool pre) => pre ? MessageType.PreVoteResp : MessageType.VoteResp;
 
     private bool HasUnappliedConfChange()
     {

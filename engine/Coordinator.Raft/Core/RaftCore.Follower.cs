@@ -65,13 +65,13 @@ internal sealed partial class RaftCore
         {
             // The append starts before this peer's commit index, so it is stale. Respond with the commit index, because
             // the leader's log matches this log up to that index.
-            SendAppendAnswer(append.From, Log.Committed);
+            SendAppendResponse(append.From, Log.Committed);
             return;
         }
 
         if (Log.TryAppend(new LogPosition(append.Index, append.LogTerm), append.Entries, append.Commit))
         {
-            SendAppendAnswer(append.From, append.Index + append.Entries.Count);
+            SendAppendResponse(append.From, append.Index + append.Entries.Count);
             return;
         }
 
@@ -117,10 +117,10 @@ internal sealed partial class RaftCore
     private void HandleSnapshot(Message message)
     {
         bool restored = message.Snapshot is { } snapshot && TryRestore(snapshot);
-        SendAppendAnswer(message.From, restored ? Log.LastIndex : Log.Committed);
+        SendAppendResponse(message.From, restored ? Log.LastIndex : Log.Committed);
     }
 
-    private void SendAppendAnswer(PeerId to, long index) =>
+    private void SendAppendResponse(PeerId to, long index) =>
         Send(new Message { Type = MessageType.AppResp, To = to, From = Id, Term = Term, Index = index });
 
     /// <summary>

@@ -38,7 +38,7 @@ internal sealed partial class RaftCore
                 HandleAcknowledgement(message, progress);
                 break;
             case MessageType.HeartbeatResp:
-                HandleHeartbeatAnswer(message, progress);
+                HandleHeartbeatResponse(message, progress);
                 break;
             case MessageType.SnapStatus when progress.State == ProgressState.Snapshot:
                 HandleSnapshotStatus(failed: message.Reject, progress);
@@ -76,18 +76,18 @@ internal sealed partial class RaftCore
         SendAppend(rejection.From, progress);
     }
 
-    private void HandleAcknowledgement(Message answer, Progress progress)
+    private void HandleAcknowledgement(Message response, Progress progress)
     {
-        bool news = progress.TryUpdate(answer.Index);
+        bool news = progress.TryUpdate(response.Index);
         // Ignore an acknowledgment that contains nothing new, with one exception. If a follower in the probe state
         // confirms its known match index, for example after it was unreachable, normal replication resumes.
-        if (!news && !(progress.State == ProgressState.Probe && progress.Match == answer.Index))
+        if (!news && !(progress.State == ProgressState.Probe && progress.Match == response.Index))
         {
             return;
         }
 
-        AdvanceState(answer.Index, progress);
-        bool isSelf = answer.From == Id;
+        AdvanceState(response.Index, progress);
+        bool isSelf = response.From == Id;
         if (TryCommit())
         {
             ServeReadsAfterFirstCommit();
@@ -96,17 +96,17 @@ internal sealed partial class RaftCore
         else if (!isSelf && progress.CanBumpCommit(Log.Committed))
         {
             // Send the new commit index to the follower now, instead of with the next heartbeat.
-            SendAppend(answer.From, progress);
+            SendAppend(response.From, progress);
         }
 
-        while (!isSelf && TrySendAppend(answer.From, progress, evenIfEmpty: false))
+        while (!isSelf && TrySendAppend(response.From, progress, evenIfEmpty: false))
         {
             // The acknowledgment may have made room for several more in-flight messages, so send as many as possible.
         }
 
-        if (answer.From == LeadTransferee && progress.Match == Log.LastIndex)
+        if (response.From == LeadTransferee && progress.Match == Log.LastIndex)
         {
-            SendTimeoutNow(answer.From);
+            SendTimeoutNow(response.From);
         }
     }
 
@@ -130,19 +130,19 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void HandleHeartbeatAnswer(Message answer, Progress progress)
+    private void HandleHeartbeatResponse(Message response, Progress progress)
     {
         progress.RecentActive = true;
         progress.FlowPaused = false;
         if (progress.Match < Log.LastIndex || progress.State == ProgressState.Probe)
         {
-            SendAppend(answer.From, progress);
+            SendAppend(response.From, progress);
         }
 
-        if (_options.ReadOnlyOption == ReadOnlyOption.Safe && !answer.Context.IsEmpty)
+        if (_options.ReadOnlyOption == ReadOnlyOption.Safe && !response.Context.IsEmpty)
         {
-            _reads.Acknowledge(answer.From, answer.Context.Span);
-            AnswerConfirmedReads();
+            _reads.Acknowledge(response.From, response.Context.Span);
+            CompleteConfirmedReads();
         }
     }
 

@@ -112,7 +112,7 @@ internal sealed partial class RaftCore
         // serve the reads now.
         if (_tracker.Peers.Count == 1)
         {
-            AnswerConfirmedReads();
+            CompleteConfirmedReads();
         }
 
         if (!_tracker.Configuration.Voters.Contains(LeadTransferee))

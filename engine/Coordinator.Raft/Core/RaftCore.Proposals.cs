@@ -16,9 +16,9 @@ internal sealed partial class RaftCore
             return Forward(new Message { Type = MessageType.Prop, From = Id, Entries = ToEntries(proposals) });
         }
 
-        if (LeaderRefusal() is { } refusal)
+        if (LeaderRejection() is { } rejection)
         {
-            return refusal;
+            return rejection;
         }
 
         long bytes = 0;
@@ -51,9 +51,9 @@ internal sealed partial class RaftCore
         });
 
     private ProposalResult Propose(Message message) =>
-        State == RaftState.Leader ? LeaderRefusal() ?? Append(message.Entries) : Forward(message);
+        State == RaftState.Leader ? LeaderRejection() ?? Append(message.Entries) : Forward(message);
 
-    private ProposalResult? LeaderRefusal() =>
+    private ProposalResult? LeaderRejection() =>
         !_tracker.Peers.Contains(Id) ? ProposalResult.NotInConfiguration
         : !LeadTransferee.IsNone ? ProposalResult.Transferring
         : null;
@@ -118,5 +118,5 @@ internal sealed partial class RaftCore
     /// Queues the leader's acknowledgment to itself. It is delivered when the local write is durable, and only then
     /// does the leader count toward the quorum.
     /// </summary>
-    private void AcknowledgeOwnAppend() => SendAppendAnswer(Id, Log.LastIndex);
+    private void AcknowledgeOwnAppend() => SendAppendResponse(Id, Log.LastIndex);
 }

@@ -37,21 +37,21 @@ internal sealed partial class RaftCore
         bool decidesAlone = _tracker.IsSingleton && _tracker.Configuration.Voters.Contains(Id);
         if (decidesAlone || _options.ReadOnlyOption == ReadOnlyOption.LeaseBased)
         {
-            AnswerRead(request, Log.Committed);
+            CompleteRead(request, Log.Committed);
             return;
         }
 
         _reads.Add(request, Log.Committed);
         _reads.AcknowledgeAll(Id);
         BroadcastHeartbeat();
-        AnswerConfirmedReads();
+        CompleteConfirmedReads();
     }
 
-    private void AnswerConfirmedReads()
+    private void CompleteConfirmedReads()
     {
         foreach ((Message request, long index) in _reads.TakeConfirmed(_tracker.Configuration.Voters))
         {
-            AnswerRead(request, index);
+            CompleteRead(request, index);
         }
     }
 
@@ -70,7 +70,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void AnswerRead(Message request, long index)
+    private void CompleteRead(Message request, long index)
     {
         if (request.From.IsNone || request.From == Id)
         {

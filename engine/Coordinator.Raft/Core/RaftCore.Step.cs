@@ -12,7 +12,7 @@ internal sealed partial class RaftCore
         {
             if (message.Term < Term)
             {
-                AnswerLowerTerm(message);
+                RespondToLowerTerm(message);
                 return StepResult.Accepted;
             }
 
@@ -34,7 +34,7 @@ internal sealed partial class RaftCore
                 EntriesApplied(message.Entries);
                 return StepResult.Accepted;
             case MessageType.Vote or MessageType.PreVote:
-                AnswerVoteRequest(message);
+                RespondToVoteRequest(message);
                 return StepResult.Accepted;
             case MessageType.Prop when message.Entries.IsEmpty:
                 return StepResult.ProposalDropped;
@@ -88,7 +88,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    private void AnswerLowerTerm(Message message)
+    private void RespondToLowerTerm(Message message)
     {
         if ((_options.CheckQuorum || _options.PreVote) && message.Type is (MessageType.Heartbeat or MessageType.App))
         {

@@ -5,14 +5,14 @@ namespace Coordinator.Raft.Core;
 /// <summary>Handles completion messages from the local storage and the local state machine.</summary>
 internal sealed partial class RaftCore
 {
-    private void EntriesWritten(Message answer)
+    private void EntriesWritten(Message response)
     {
-        if (answer.Index != 0)
+        if (response.Index != 0)
         {
-            Log.Unstable.StableTo(new LogPosition(answer.Index, answer.LogTerm));
+            Log.Unstable.StableTo(new LogPosition(response.Index, response.LogTerm));
         }
 
-        if (answer.Snapshot is { } snapshot)
+        if (response.Snapshot is { } snapshot)
         {
             SnapshotWritten(snapshot);
         }

@@ -25,7 +25,7 @@ internal sealed partial class RaftCore
     {
         // Discard the follower responses from before the idle period. Another leader may have been elected since then,
         // so this leader must confirm its quorum again (Raft §6).
-        ForgetAnswers();
+        ForgetResponses();
         _heartbeatElapsed = _options.HeartbeatTicks;
         _election.Restart();
     }
@@ -76,10 +76,10 @@ internal sealed partial class RaftCore
             BecomeFollower(Term, PeerId.None);
         }
 
-        ForgetAnswers();
+        ForgetResponses();
     }
 
-    private void ForgetAnswers()
+    private void ForgetResponses()
     {
         for (int i = 0; i < _tracker.Peers.Count; i++)
         {

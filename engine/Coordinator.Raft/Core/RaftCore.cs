@@ -78,9 +78,9 @@ internal sealed partial class RaftCore
 
     public bool IsLeaderAtRest => State == RaftState.Leader && CommittedInCurrentTerm && LeadTransferee.IsNone
         && !Configuration.IsJoint && _reads.IsEmpty && _readsBeforeFirstCommit.Count == 0
-        && Log.Applied == Log.LastIndex && AllHaveAll();
+        && Log.Applied == Log.LastIndex && AllPeersCaughtUp();
 
-    private bool AllHaveAll()
+    private bool AllPeersCaughtUp()
     {
         for (int i = 0; i < _tracker.Peers.Count; i++)
         {

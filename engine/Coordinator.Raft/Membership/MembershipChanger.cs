@@ -23,18 +23,18 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     {
         if (tracker.Configuration.IsJoint)
         {
-            return MembershipRefusal.SimpleWhileJoint;
+            return MembershipRejection.SimpleWhileJoint;
         }
 
         MembershipDraft draft = Changed(changes);
         if (draft.Incoming.IsEmpty)
         {
-            return MembershipRefusal.RemovesAllVoters;
+            return MembershipRejection.RemovesAllVoters;
         }
 
         MajorityConfig before = tracker.Configuration.Voters.Incoming;
         return CountMissing(before, draft.Incoming) + CountMissing(draft.Incoming, before) > 1
-            ? MembershipRefusal.SeveralVotersAtOnce
+            ? MembershipRejection.SeveralVotersAtOnce
             : Checked(draft);
     }
 
@@ -46,17 +46,17 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     {
         if (tracker.Configuration.IsJoint)
         {
-            return MembershipRefusal.AlreadyJoint;
+            return MembershipRejection.AlreadyJoint;
         }
 
         if (tracker.Configuration.Voters.Incoming.IsEmpty)
         {
-            return MembershipRefusal.NoVoterToJoin;
+            return MembershipRejection.NoVoterToJoin;
         }
 
         MembershipDraft draft = Changed(changes, joint: true);
         draft.AutoLeave = autoLeave;
-        return draft.Incoming.IsEmpty ? MembershipRefusal.RemovesAllVoters : Checked(draft);
+        return draft.Incoming.IsEmpty ? MembershipRejection.RemovesAllVoters : Checked(draft);
     }
 
     /// <summary>Leaves a joint configuration, so that only the incoming (new) voters form quorums.</summary>
@@ -64,7 +64,7 @@ internal readonly struct MembershipChanger(ProgressTracker tracker, long lastInd
     {
         if (!tracker.Configuration.IsJoint)
         {
-            return MembershipRefusal.NotJoint;
+            return MembershipRejection.NotJoint;
         }
 
         MembershipDraft draft = new(tracker, lastIndex);

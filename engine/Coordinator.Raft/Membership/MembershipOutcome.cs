@@ -9,9 +9,9 @@ internal abstract record MembershipOutcome
     {
     }
 
-    public static implicit operator MembershipOutcome(MembershipRefusal reason) => new Refused(reason);
+    public static implicit operator MembershipOutcome(MembershipRejection reason) => new Rejected(reason);
 
     public sealed record Changed(Configuration Configuration, ProgressMap Peers) : MembershipOutcome;
 
-    public sealed record Refused(MembershipRefusal Reason) : MembershipOutcome;
+    public sealed record Rejected(MembershipRejection Reason) : MembershipOutcome;
 }

@@ -15,14 +15,15 @@ internal enum Admission
     Stale,
 
     /// <summary>
-    /// The sender has left the group, or its storage ID differs from the one in the replicated membership (safety rule 1).
+    /// The sender has left the group, or its storage ID differs from the one in the replicated membership (safety rule
+    /// 1).
     /// </summary>
     Foreign,
 }
 
 /// <summary>
-/// Tracks the latest known activation of each peer (safety rule 5). A recorded epoch only increases, and messages from older
-/// activations are ignored.
+/// Tracks the latest known activation of each peer (safety rule 5). A recorded epoch only increases, and messages from
+/// older activations are ignored.
 /// </summary>
 internal sealed class ActivationLedger
 {

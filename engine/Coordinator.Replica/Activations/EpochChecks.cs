@@ -57,7 +57,7 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     /// <summary>
     /// Delays a heartbeat response until the database confirms that this activation still owns the peer.
     /// </summary>
-    public void HoldBack(Envelope answer) => _gate.Add(new GatedItem(answer, null));
+    public void HoldBack(Envelope response) => _gate.Add(new GatedItem(response, null));
 
     /// <summary>
     /// Delays the leader's own confirmation of a ReadIndex round until the database confirms that this activation still
@@ -113,7 +113,7 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     {
         foreach (GatedItem item in _confirmed)
         {
-            if (item.Answer is { } envelope)
+            if (item.Response is { } envelope)
                 replica.Effects.Send.Add(envelope);
             else
                 rounds.EpochConfirmed(item.Round!);

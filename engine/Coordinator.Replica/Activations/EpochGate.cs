@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class EpochGate
 {
-    private const int ItemsMax = 4096;
+    private const int MaxItems = 4096;
 
     private readonly Queue<GatedItem> _items = new();
     private long _added;
@@ -48,7 +48,7 @@ internal sealed class EpochGate
     {
         // If the queue is full, drop the oldest confirmation. This is safe, because it has the same effect as a lost
         // message and the ReadIndex round is retried.
-        if (_items.Count == ItemsMax)
+        if (_items.Count == MaxItems)
         {
             _items.Dequeue();
             _released++;
@@ -95,4 +95,4 @@ internal sealed class EpochGate
 /// A confirmation of a ReadIndex round that waits for an epoch check. It is either a follower's heartbeat response or
 /// the leader's own confirmation.
 /// </summary>
-internal readonly record struct GatedItem(Envelope? Answer, ReadRound? Round);
+internal readonly record struct GatedItem(Envelope? Response, ReadRound? Round);

@@ -13,7 +13,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class Sightings
 {
-    private const int PeersMax = 64;
+    private const int MaxPeers = 64;
 
     private readonly SortedDictionary<PeerId, StorageMark> _marks = [];
 
@@ -32,11 +32,11 @@ internal sealed class Sightings
         UnstoredSinceUs = null;
     }
 
-    public void Saw(PeerId peer, StorageMark told, long nowUs)
+    public void Saw(PeerId peer, StorageMark reported, long nowUs)
     {
-        StorageMark known = Of(peer, told.StorageId);
-        var mark = new StorageMark(told.StorageId, Math.Max(known.Epoch, told.Epoch), Math.Max(known.WriteSeq, told.WriteSeq));
-        if (mark == known || (_marks.Count >= PeersMax && !_marks.ContainsKey(peer)))
+        StorageMark known = Of(peer, reported.StorageId);
+        var mark = new StorageMark(reported.StorageId, Math.Max(known.Epoch, reported.Epoch), Math.Max(known.WriteSeq, reported.WriteSeq));
+        if (mark == known || (_marks.Count >= MaxPeers && !_marks.ContainsKey(peer)))
             return;
         _marks[peer] = mark;
         UnstoredSinceUs ??= nowUs;

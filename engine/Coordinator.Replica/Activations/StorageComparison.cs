@@ -16,13 +16,13 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageEvidence evidence, ReplicaOptions options, long nowUs)
 {
-    private readonly HashSet<PeerId> _answered = [];
+    private readonly HashSet<PeerId> _responded = [];
     private readonly SortedDictionary<PeerId, long> _askedUs = [];
     private JointConfig _voters = JointConfig.Empty;
     private long _votersIndex = -1;
 
     /// <summary>The voters that have not responded yet. The list is empty while the voters are unknown.</summary>
-    public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_answered.Contains(peer))];
+    public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_responded.Contains(peer))];
 
     /// <summary>
     /// Updates the set of voters to ask, if the given membership is more recent than the known one. The membership
@@ -43,12 +43,12 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     /// The sequence number of the last stored write on which a vote or acknowledgment of this peer depends.
     /// </param>
     /// <returns>A description of the rollback, or <see langword="null"/> if the response reveals none.</returns>
-    public string? Answered(PeerId from, StorageAnswer answer, long promised)
+    public string? Responded(PeerId from, StorageAnswer response, long promised)
     {
-        _answered.Add(from);
-        Learn(answer.AppliedIndex, answer.Voters, answer.VotersOutgoing);
-        return answer.WriteSeq > promised
-            ? $"The database was rolled back: it stores write {promised} of this peer, but peer {from} has seen write {answer.WriteSeq}."
+        _responded.Add(from);
+        Learn(response.AppliedIndex, response.Voters, response.VotersOutgoing);
+        return response.WriteSeq > promised
+            ? $"The database was rolled back: it stores write {promised} of this peer, but peer {from} has seen write {response.WriteSeq}."
             : null;
     }
 
@@ -63,7 +63,7 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
         if (Missing.Count == 0)
             return true;
         return FileVouches() && atUs - nowUs >= options.ElectionTimeoutUs
-            && _voters.VoteResult(peer => peer == self || _answered.Contains(peer)) == VoteResult.Won;
+            && _voters.VoteResult(peer => peer == self || _responded.Contains(peer)) == VoteResult.Won;
     }
 
     /// <summary>
@@ -84,7 +84,7 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     /// <remarks>Even a non-voter is worth asking, because it is reachable and may know a later membership.</remarks>
     public bool Heard(PeerId peer, long atUs)
     {
-        if (!evidence.AsksOthers || _answered.Contains(peer) || !MayAsk(peer, atUs))
+        if (!evidence.AsksOthers || _responded.Contains(peer) || !MayAsk(peer, atUs))
             return false;
         _askedUs[peer] = atUs;
         return true;

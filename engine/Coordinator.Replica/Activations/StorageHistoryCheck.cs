@@ -14,9 +14,9 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, EpochChecks epochs)
 {
-    private const int HeldMax = 64;
+    private const int MaxHeld = 64;
 
-    private readonly WitnessRecord _record = new();
+    private readonly DurabilityMarkerRecord _record = new();
 
     /// <summary>
     /// The Raft messages that arrived while this replica was still checking its storage for a rollback. They are
@@ -40,7 +40,7 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
     /// Whether the rollback check has no pending work. This requires that the storage positions seen from other peers
     /// are persisted, and that this peer's own latest position is recorded in the durability marker.
     /// </summary>
-    public bool IsIdle => Sightings.UnstoredSinceUs is null && !epochs.HasHeardOfSuccessor && !_record.IsOnWay
+    public bool IsIdle => Sightings.UnstoredSinceUs is null && !epochs.HasHeardOfSuccessor && !_record.IsInFlight
         && (_comparison is null || _record.Recorded == Mark());
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
     /// cannot, because a later activation responds instead. A replica with damaged rows cannot, because it has lost
     /// those records.
     /// </summary>
-    public bool IsWitness => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
+    public bool IsDurabilityMarker => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
     public void Begin(StorageEvidence evidence)
     {
@@ -142,10 +142,10 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
         // Ignore senders that are not members of the group or whose storage ID does not match.
-        if (!IsWitness || admission == Admission.Foreign)
+        if (!IsDurabilityMarker || admission == Admission.Foreign)
             return isOfStorage;
         if (type == MessageType.StorageQuestion)
-            Answer(envelope);
+            Response(envelope);
         else
             Sightings.Saw(envelope.From, new StorageMark(envelope.StorageId, envelope.Epoch, envelope.PromisedWriteSeq), replica.NowUs);
         if (_comparison is null || replica.Service is not (ServiceState.Running or ServiceState.Comparing))
@@ -158,7 +158,7 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
             return isOfStorage;
         if (envelope.ReceiverEpoch > replica.Stored.Epoch)
             epochs.HeardOfSuccessor(envelope.ReceiverEpoch);
-        else if (_held.Count < HeldMax && type != MessageType.Snap)
+        else if (_held.Count < MaxHeld && type != MessageType.Snap)
             _held.Add(envelope);
         return true;
     }
@@ -167,21 +167,21 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
 
     private void Record(StorageMark mark)
     {
-        if (_record.TrySend(mark, replica.Stored.Moment, replica.NowUs) is { } witness)
-            replica.Effects.RecordWitness = witness;
+        if (_record.TrySend(mark, replica.Stored.Moment, replica.NowUs) is { } marker)
+            replica.Effects.RecordWitness = marker;
     }
 
-    private string? VerdictOf(PeerId from, StorageAnswer answer)
+    private string? VerdictOf(PeerId from, StorageAnswer response)
     {
-        if (answer.Epoch <= replica.Stored.Epoch)
-            return _comparison!.Answered(from, answer, replica.Writes.PromisedWriteSeq);
-        epochs.HeardOfSuccessor(answer.Epoch);
+        if (response.Epoch <= replica.Stored.Epoch)
+            return _comparison!.Responded(from, response, replica.Writes.PromisedWriteSeq);
+        epochs.HeardOfSuccessor(response.Epoch);
         return null;
     }
 
     private void Ask(PeerId peer) => replica.Effects.Send.Add(envelopes.Of(MessageType.StorageQuestion, peer));
 
-    private void Answer(Envelope question)
+    private void Response(Envelope question)
     {
         StorageMark seen = Sightings.Of(question.From, question.StorageId);
         ConfState members = replica.State.Membership.ConfState;

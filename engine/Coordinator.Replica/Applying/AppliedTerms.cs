@@ -12,7 +12,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class AppliedTerms
 {
-    private const int RunsMax = 256;
+    private const int MaxRuns = 256;
 
     private readonly List<(long From, Term Term)> _runs = [];
 
@@ -27,8 +27,8 @@ internal sealed class AppliedTerms
     {
         if (_runs[^1].Term == term)
             return;
-        if (_runs.Count == RunsMax)
-            _runs.RemoveRange(0, RunsMax / 2);
+        if (_runs.Count == MaxRuns)
+            _runs.RemoveRange(0, MaxRuns / 2);
         _runs.Add((index, term));
     }
 

@@ -11,7 +11,7 @@ namespace Coordinator.Replica;
 /// </remarks>
 internal sealed class EntryApplier(
     ReplicaContext replica, ReplicaService service, StorageHistoryCheck history, StateComparison comparison, Quiescence quiescence,
-    CommandAnswers commands, WatchAnswers watches)
+    CommandResponses commands, WatchResponses watches)
 {
     private readonly ApplyEffects _applied = new();
 
@@ -98,7 +98,8 @@ internal sealed class EntryApplier(
         history.Sightings.Keep(replica.State.Membership);
         Guid storageId = replica.Stored.StorageId;
         if (replica.State.Membership.Find(replica.Key.Peer) is { } listed && listed.StorageId != storageId)
-            service.Halt(ServiceState.Quarantined, $"The storage ID in the database ({storageId}) differs from the one in the replicated membership ({listed.StorageId}).");
+            service.Halt(ServiceState.Quarantined,
+                $"The storage ID in the database ({storageId}) differs from the one in the replicated membership ({listed.StorageId}).");
     }
 
     /// <summary>

@@ -18,7 +18,7 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     /// Whether an election was requested while the replica was checking its storage for a rollback, and has not been
     /// started yet.
     /// </summary>
-    public bool IsPutOff { get; private set; }
+    public bool IsDeferred { get; private set; }
 
     /// <summary>
     /// Starts an election now if this replica is running. If the replica is still checking its storage for a rollback,
@@ -27,7 +27,7 @@ internal sealed class ElectionAttempts(ReplicaContext replica)
     public void Campaign()
     {
         _leftUntilUs = 0;
-        IsPutOff = replica.Service == ServiceState.Comparing;
+        IsDeferred = replica.Service == ServiceState.Comparing;
         if (replica.Service == ServiceState.Running)
             replica.Raft.Campaign();
     }

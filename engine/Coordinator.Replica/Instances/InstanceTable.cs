@@ -17,10 +17,10 @@ public sealed class InstanceTable
     /// <summary>The maximum number of tracked instances. Additional instances are not listed.</summary>
     public const int InstancesMax = 100_000;
 
-    private const int NextMsMin = 5_000;
-    private const int NextMsMax = 15_000;
-    private const int SummariesMax = 1_000;
-    private const int NamesMax = 10;
+    private const int MinNextMs = 5_000;
+    private const int MaxNextMs = 15_000;
+    private const int MaxSummaries = 1_000;
+    private const int MaxNames = 10;
 
     /// <summary>
     /// The extra time that is added to an instance's report deadline to allow for network delay, in milliseconds.
@@ -35,7 +35,7 @@ public sealed class InstanceTable
 
     private const int SweepMs = 500;
     private const int FailureKeptMs = 60_000;
-    private const int FailureToldMs = 2_000;
+    private const int FailureReportedMs = 2_000;
 
     private readonly Dictionary<string, Instance> _instances = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Failure> _failed = new(StringComparer.Ordinal);
@@ -55,8 +55,8 @@ public sealed class InstanceTable
         if (report.Ended)
             _instances.Remove(report.Instance);
         else if (_instances.Count < InstancesMax || _instances.ContainsKey(report.Instance))
-            _instances[report.Instance] = new Instance(report, nowMs + (2L * Math.Clamp(report.NextMs, 0, NextMsMax)) + LateMs);
-        return Answer(nowMs);
+            _instances[report.Instance] = new Instance(report, nowMs + (2L * Math.Clamp(report.NextMs, 0, MaxNextMs)) + LateMs);
+        return Response(nowMs);
     }
 
     /// <summary>Returns summaries of the instances whose settings overlap a prefix.</summary>
@@ -66,20 +66,20 @@ public sealed class InstanceTable
     {
         ArgumentNullException.ThrowIfNull(find);
         Begin(term, nowMs);
-        InstanceReports answer = Answer(nowMs);
-        int names = find.NamesMax > 0 ? find.NamesMax : NamesMax;
-        answer.Summaries.AddRange(_instances.Values.Select(instance => instance.Report)
+        InstanceReports response = Response(nowMs);
+        int names = find.NamesMax > 0 ? find.NamesMax : MaxNames;
+        response.Summaries.AddRange(_instances.Values.Select(instance => instance.Report)
             .Where(report => report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal) || find.Prefix.StartsWith(report.Prefix, StringComparison.Ordinal))
             .GroupBy(report => SummaryOf(report, find.Check))
             .OrderBy(same => same.Key.Prefix, StringComparer.Ordinal).ThenByDescending(same => same.Key.Revision).ThenByDescending(same => same.Count())
-            .Take(SummariesMax)
+            .Take(MaxSummaries)
             .Select(same =>
             {
                 same.Key.Count = same.Count();
                 same.Key.Names.AddRange(same.Select(report => report.Name).Order(StringComparer.Ordinal).Take(names));
                 return same.Key;
             }));
-        return answer;
+        return response;
     }
 
     private static InstanceSummary SummaryOf(ReportInstance report, string check) => new()
@@ -122,21 +122,21 @@ public sealed class InstanceTable
     private void Fail(ReportInstance report, InstanceRelease release, string problem, long nowMs) => _failed.TryAdd(
         release.Id, new Failure(new FailedRelease { Id = release.Id, Key = release.Key, Reason = $"{report.Name}: {problem}" }, nowMs));
 
-    private InstanceReports Answer(long nowMs)
+    private InstanceReports Response(long nowMs)
     {
-        InstanceReports answer = new()
+        InstanceReports response = new()
         {
             // The report interval grows with the number of instances, so that all instances together send about 400
             // reports per second.
-            NextMs = Math.Clamp(_instances.Count * 5 / 2, NextMsMin, NextMsMax),
+            NextMs = Math.Clamp(_instances.Count * 5 / 2, MinNextMs, MaxNextMs),
             GatheredMs = nowMs - _sinceMs,
         };
-        foreach (Failure failure in _failed.Values.Where(failure => failure.ToldMs is not { } told || nowMs - told >= FailureToldMs))
+        foreach (Failure failure in _failed.Values.Where(failure => failure.ReportedMs is not { } reported || nowMs - reported >= FailureReportedMs))
         {
-            failure.ToldMs = nowMs;
-            answer.Failed.Add(failure.Release);
+            failure.ReportedMs = nowMs;
+            response.Failed.Add(failure.Release);
         }
-        return answer;
+        return response;
     }
 
     private sealed class Instance(ReportInstance report, long dueMs)
@@ -159,6 +159,6 @@ public sealed class InstanceTable
         /// The time at which this failure was last returned to a silo. The silo that receives the failure cancels the
         /// failed rollout.
         /// </summary>
-        public long? ToldMs { get; set; }
+        public long? ReportedMs { get; set; }
     }
 }

@@ -35,14 +35,14 @@ internal sealed class FollowerSilences(long baseUs)
             if (wasReported)
                 return new ReplicaWarning.FollowerHeardAgain(follower);
         }
-        long silentUs = nowUs - watched.SinceUs;
-        if (silentUs < watched.ReportAfterUs)
+        long unresponsiveUs = nowUs - watched.SinceUs;
+        if (unresponsiveUs < watched.ReportAfterUs)
             return null;
         // Skip all warning thresholds that have already passed, so that a long pause of this process produces only one
         // warning.
-        while (watched.ReportAfterUs <= silentUs)
+        while (watched.ReportAfterUs <= unresponsiveUs)
             watched.ReportAfterUs *= 2;
-        return new ReplicaWarning.FollowerSilent(follower, silentUs);
+        return new ReplicaWarning.FollowerSilent(follower, unresponsiveUs);
     }
 
     private sealed class Watched

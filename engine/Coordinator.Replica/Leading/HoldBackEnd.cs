@@ -11,7 +11,7 @@ internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
 {
     private const long AboutMs = 60_000;
 
-    private long _toldMs;
+    private long _reportedMs;
 
     /// <summary>
     /// Returns the Unix time in milliseconds at which the grace period after a restore ends. Returns 0 if there is no
@@ -21,8 +21,8 @@ internal sealed class HoldBackEnd(ReplicaContext replica, LogTime time)
     {
         long untilUs = replica.State.HeldBackUntilUs;
         if (untilUs == 0 || !time.IsRunning)
-            return _toldMs = 0;
+            return _reportedMs = 0;
         long endsMs = replica.UnixMs + Math.Max(0, untilUs - time.StampUs) / 1000;
-        return Math.Abs(endsMs - _toldMs) < AboutMs ? _toldMs : (_toldMs = endsMs);
+        return Math.Abs(endsMs - _reportedMs) < AboutMs ? _reportedMs : (_reportedMs = endsMs);
     }
 }

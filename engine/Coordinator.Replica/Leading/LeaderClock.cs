@@ -85,9 +85,9 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     {
         long elapsedUs = Math.Clamp(nowUs - _readAtUs, 0, electionTimeoutUs);
         _readAtUs = Math.Max(_readAtUs, nowUs);
-        bool quorumSilent = nowUs - quorumHeardUs > electionTimeoutUs;
+        bool quorumUnresponsive = nowUs - quorumHeardUs > electionTimeoutUs;
         bool appendStuck = oldestAppendUs is { } since && nowUs - since > electionTimeoutUs;
-        if (!quorumSilent && !appendStuck)
+        if (!quorumUnresponsive && !appendStuck)
             ValueUs += elapsedUs;
     }
 }

@@ -24,7 +24,7 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
         if (raft.IsLeader && to != replica.Key.Peer)
         {
             bool hasJustTried = _followed.Term == raft.Term && replica.NowUs - _followed.AtUs < 2 * replica.Options.ElectionTimeoutUs;
-            if (hasJustTried || !HasNearlyAll(to))
+            if (hasJustTried || !IsNearlyCaughtUp(to))
                 return;
             _followed = (raft.Term, replica.NowUs);
         }
@@ -57,7 +57,7 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
         ToFurthest();
     }
 
-    private bool HasNearlyAll(PeerId peer)
+    private bool IsNearlyCaughtUp(PeerId peer)
     {
         RawNode raft = replica.Raft;
         long index = raft.GetStatus().Progress.FirstOrDefault(progress => progress.Peer == peer).Match + 1;

@@ -59,7 +59,7 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
     /// <summary>
     /// Returns the leader's clock reading to include in a message, or 0 if the message should not carry one.
     /// </summary>
-    public long ToTellWith(Message message) => _clock.IsRunning && message.Term == _clock.Term && IsFromLeader(message.Type)
+    public long ClockReadingFor(Message message) => _clock.IsRunning && message.Term == _clock.Term && IsFromLeader(message.Type)
         ? _clock.ValueUs
         : 0;
 
@@ -92,8 +92,8 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         foreach (Entry entry in replica.UnappliedEntries())
         {
             highest = Math.Max(highest, entry.Stamp);
-            if ((entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry)) is > 0 and var toldUs)
-                lastUs = toldUs;
+            if ((entry.Stamp != 0 ? entry.Stamp : KeptAliveUs(entry)) is > 0 and var reportedUs)
+                lastUs = reportedUs;
         }
         return Math.Max(highest, lastUs);
     }

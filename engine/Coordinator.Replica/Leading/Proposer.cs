@@ -10,14 +10,14 @@ namespace Coordinator.Replica;
 /// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
 /// </summary>
 internal sealed class Proposer(
-    ReplicaContext replica, LogTime time, CommandAnswers answers, CommandChecks checks, LeadershipTransfer transfer,
+    ReplicaContext replica, LogTime time, CommandResponses responses, CommandChecks checks, LeadershipTransfer transfer,
     PeerChangeRequests peerChanges, FeatureLevelRaises raises)
 {
     /// <summary>
     /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is
     /// about half a megabyte.
     /// </summary>
-    private const int SharedRenewalsMax = 1_000;
+    private const int MaxSharedRenewals = 1_000;
 
     private readonly List<CommandTicket> _commands = [];
     private readonly List<KeepAliveTicket> _keepAlives = [];
@@ -30,9 +30,9 @@ internal sealed class Proposer(
     public void Add(CommandTicket ticket)
     {
         JobTimes.Set(ticket, replica.UnixMs);
-        if (replica.IsLeader && checks.RefusalOf(ticket.Command) is { } refusal)
+        if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
         {
-            answers.Complete(ticket, new CommandResult { Error = refusal.Code }, refusal.Message);
+            responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;
         }
         ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
@@ -50,7 +50,7 @@ internal sealed class Proposer(
         // caller owns the session.
         if (replica.IsLeader && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
         {
-            answers.Refuse(ticket, ErrorCode.PermissionDenied);
+            responses.Reject(ticket, ErrorCode.PermissionDenied);
             return;
         }
         if (_keepAlives.Count == 0)
@@ -59,13 +59,13 @@ internal sealed class Proposer(
     }
 
     /// <summary>Resets the proposer when this replica becomes the leader.</summary>
-    public void BeginAnew() => _proposedStampUs = 0;
+    public void Restart() => _proposedStampUs = 0;
 
     public void Propose()
     {
         if (!replica.IsLeader)
         {
-            Refuse();
+            Reject();
             return;
         }
         if (replica.State.FeatureLevel >= FeatureLevels.TimesOfDay)
@@ -82,16 +82,16 @@ internal sealed class Proposer(
     /// Rejects all collected requests, because this replica is not the leader or is out of service. None of them was
     /// proposed.
     /// </summary>
-    public void Refuse()
+    public void Reject()
     {
-        ErrorCode code = Refusals.CodeOf(replica.Service);
+        ErrorCode code = Rejections.CodeOf(replica.Service);
         foreach (CommandTicket ticket in _commands)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _commands.Clear();
-        peerChanges.Refuse(code);
-        raises.Refuse(code);
+        peerChanges.Reject(code);
+        raises.Reject(code);
         foreach (KeepAliveTicket ticket in _keepAlives)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _keepAlives.Clear();
     }
 
@@ -128,7 +128,7 @@ internal sealed class Proposer(
             return [];
         // Take only the renewals at the front of the list, because a renewal must not overtake an earlier release or
         // access policy change.
-        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(SharedRenewalsMax)];
+        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(MaxSharedRenewals)];
         if (shared.Length < replica.Options.SharedRenewalsMin)
             return [];
         _commands.RemoveRange(0, shared.Length);
@@ -155,9 +155,9 @@ internal sealed class Proposer(
         _keepAlives.Clear();
         ProposalResult result = replica.Raft.Propose([new Proposal(batch.Payload, Stamp: 0)], Reserve);
         if (result == ProposalResult.Appended)
-            answers.Appended(batch, replica.Raft.LastIndex);
+            responses.Appended(batch, replica.Raft.LastIndex);
         else
-            answers.Refuse(batch, Refusals.CodeOf(result));
+            responses.Reject(batch, Rejections.CodeOf(result));
     }
 
     private void ProposeCommands()
@@ -168,14 +168,14 @@ internal sealed class Proposer(
         ProposalResult result = tooSlow ? ProposalResult.UncommittedLimit : ProposeCommands(reserve: 0);
         if (result == ProposalResult.UncommittedLimit)
         {
-            RefuseWhatDoesNotFit(tooSlow ? 0 : replica.Raft.UncommittedRoom);
+            RejectWhatDoesNotFit(tooSlow ? 0 : replica.Raft.UncommittedRoom);
             if (_commands.Count > 0)
                 result = ProposeCommands(Reserve);
         }
         if (result != ProposalResult.Appended)
         {
             foreach (CommandTicket ticket in _commands)
-                answers.Refuse(ticket, Refusals.CodeOf(result));
+                responses.Reject(ticket, Rejections.CodeOf(result));
         }
         _commands.Clear();
     }
@@ -193,26 +193,26 @@ internal sealed class Proposer(
             return result;
         long first = replica.Raft.LastIndex - count + 1;
         for (int i = 0; i < count; i++)
-            answers.Appended(_commands[i], first + i);
+            responses.Appended(_commands[i], first + i);
         _proposedStampUs = time.StampUs;
         return result;
     }
 
     /// <summary>
     /// The number of uncommitted bytes beyond <see cref="ReplicaOptions.UncommittedBytesMax"/> that keep-alives and
-    /// <see cref="MustGetThrough"/> commands can use.
+    /// <see cref="HasOverloadPriority"/> commands can use.
     /// </summary>
     private long Reserve => replica.Options.UncommittedBytesMax / 4;
 
-    private void RefuseWhatDoesNotFit(long room) => _commands.RemoveAll(ticket =>
+    private void RejectWhatDoesNotFit(long room) => _commands.RemoveAll(ticket =>
     {
-        if (MustGetThrough(ticket.Command))
+        if (HasOverloadPriority(ticket.Command))
             return false;
         bool fits = ticket.Payload.Length <= room;
         if (fits)
             room -= ticket.Payload.Length;
         else
-            answers.Refuse(ticket, ErrorCode.Overloaded);
+            responses.Reject(ticket, ErrorCode.Overloaded);
         return !fits;
     });
 
@@ -220,7 +220,7 @@ internal sealed class Proposer(
     /// Returns whether a command has priority when the leader is overloaded. Such a command either releases a resource
     /// that other callers may be waiting for, or renews a lease that its caller would otherwise lose.
     /// </summary>
-    private static bool MustGetThrough(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
+    private static bool HasOverloadPriority(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
         or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
         or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
         or Command.OperationOneofCase.RenewLease;

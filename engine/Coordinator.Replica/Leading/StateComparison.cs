@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Compares the replicas' states through hashes in the log (safety rule 9). The leader proposes a check, and each replica
-/// verifies that its hash matches the majority's.
+/// Compares the replicas' states through hashes in the log (safety rule 9). The leader proposes a check, and each
+/// replica verifies that its hash matches the majority's.
 /// </summary>
 internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {
@@ -28,7 +28,7 @@ internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, 
     /// <summary>
     /// Forgets the <c>CheckState</c> entry that this replica last proposed. Called when the replica becomes the leader.
     /// </summary>
-    public void BeginAnew() => _proposedIndex = 0;
+    public void Restart() => _proposedIndex = 0;
 
     /// <summary>
     /// Discards this replica's state hash and restarts the comparison interval. Called after the replicated state was
@@ -61,7 +61,8 @@ internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, 
         bool agrees = checks.Applied(check, index, replica.State.ContentsHash(), replica.NowUs);
         return agrees
             ? null
-            : $"The state at entry {before.Index} has the hash {before.Hash:x16} on this replica but {check.VerifiedHash:x16} on the majority. This replica's storage was modified or damaged. Replace this peer.";
+            : $"The state at entry {before.Index} has the hash {before.Hash:x16} on this replica but {check.VerifiedHash:x16} on the majority. "
+                + $"This replica's storage was modified or damaged. Replace this peer.";
     }
 
     private bool IsKnownToAll => replica.State.FeatureLevel >= FeatureLevels.StateHashInLog;

@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// </summary>
 internal static class TimeOfDay
 {
-    private const int FieldBytesMax = 11;
+    private const int MaxFieldBytes = 11;
 
     /// <summary>
     /// Appends the time field to the serialized command, which is cheaper than serializing it again. If a field occurs
@@ -17,7 +17,7 @@ internal static class TimeOfDay
     /// </summary>
     public static void Set(CommandTicket ticket, long unixMs)
     {
-        Span<byte> field = stackalloc byte[FieldBytesMax];
+        Span<byte> field = stackalloc byte[MaxFieldBytes];
         int length = 0;
         field[length++] = (Command.UnixMsFieldNumber << 3) | (int)WireFormat.WireType.Varint;
         ulong rest = (ulong)unixMs;

@@ -12,7 +12,7 @@ namespace Coordinator.Replica;
 /// Until the level is raised, every silo can be downgraded to the previous version. A member that does not support the
 /// new level would stop, so the leader first checks the level that each member reports (safety rule 25).
 /// </remarks>
-internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peers, CommandAnswers answers)
+internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peers, CommandResponses responses)
 {
     private readonly List<CommandTicket> _tickets = [];
 
@@ -25,7 +25,7 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         // If a member has not responded recently, delay the decision by up to an election timeout. This leader may be
         // new, and hears from all live members within one or two heartbeats.
         if (_tickets.Count == 0
-            || (MemberWhere(peer => !peers.AnswersNow(peer)) is not null && replica.NowUs < AskedUs(_tickets[0]) + replica.Options.ElectionTimeoutUs))
+            || (MemberWhere(peer => !peers.RespondsNow(peer)) is not null && replica.NowUs < AskedUs(_tickets[0]) + replica.Options.ElectionTimeoutUs))
         {
             return;
         }
@@ -33,21 +33,21 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
         {
             int level = ticket.Command.RaiseFeatureLevel.Level;
             if (level <= replica.State.FeatureLevel)
-                answers.Complete(ticket, new CommandResult());
+                responses.Complete(ticket, new CommandResult());
             else if (IsMembershipChanging())
-                answers.Complete(ticket, new CommandResult { Error = ErrorCode.PeerChangeInProgress }, ErrorText.Of(ErrorCode.PeerChangeInProgress));
-            else if (RefusalOf(level) is { } why)
-                answers.Complete(ticket, new CommandResult { Error = ErrorCode.MemberNotUpgraded }, why);
+                responses.Complete(ticket, new CommandResult { Error = ErrorCode.PeerChangeInProgress }, ErrorText.Of(ErrorCode.PeerChangeInProgress));
+            else if (RejectionOf(level) is { } why)
+                responses.Complete(ticket, new CommandResult { Error = ErrorCode.MemberNotUpgraded }, why);
             else
-                answers.Proposed(ticket, replica.Raft.Propose(ticket.Payload));
+                responses.Proposed(ticket, replica.Raft.Propose(ticket.Payload));
         }
         _tickets.Clear();
     }
 
-    public void Refuse(ErrorCode code)
+    public void Reject(ErrorCode code)
     {
         foreach (CommandTicket ticket in _tickets)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _tickets.Clear();
     }
 
@@ -64,12 +64,12 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     private long AskedUs(CommandTicket ticket) => ticket.DeadlineUs - replica.Options.CommandTimeoutUs;
 
-    private string? RefusalOf(int level)
+    private string? RejectionOf(int level)
     {
         // Reject the feature level upgrade if a member is not responding, because that member could restart with an
         // older version.
-        if (MemberWhere(peer => !peers.AnswersNow(peer) || peers.ReportOf(peer) is null) is { } silent)
-            return $"{NameOf(silent)} is not responding, so its supported feature level is unknown.";
+        if (MemberWhere(peer => !peers.RespondsNow(peer) || peers.ReportOf(peer) is null) is { } unresponsive)
+            return $"{NameOf(unresponsive)} is not responding, so its supported feature level is unknown.";
         return MemberWhere(peer => peers.ReportOf(peer)!.SupportedLevel < level) is { } behind
             ? $"{NameOf(behind)} supports feature level {peers.ReportOf(behind)!.SupportedLevel}, but level {level} is required. Upgrade it first."
             : null;

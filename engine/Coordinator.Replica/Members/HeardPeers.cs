@@ -21,7 +21,7 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     public long EpochOf(PeerId peer) => _activations.EpochOf(peer);
 
     /// <summary>Records a newer activation of a peer and discards the report of the previous one.</summary>
-    public void BegunAnew(PeerId peer, long epoch)
+    public void RecordNewActivation(PeerId peer, long epoch)
     {
         _activations.Record(peer, epoch);
         _reports.Remove(peer);
@@ -61,14 +61,14 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     /// </summary>
     public long? HeardUs(PeerId peer) => _heardUs.TryGetValue(peer, out long heardUs) ? heardUs : null;
 
-    public bool AnswersNow(PeerId peer) => peer == replica.Key.Peer
+    public bool RespondsNow(PeerId peer) => peer == replica.Key.Peer
         || (HeardUs(peer) is { } heardUs && replica.NowUs - heardUs <= replica.Options.ElectionTimeoutUs);
 
     /// <summary>
     /// Returns whether a peer has actually responded recently, and is not only assumed responsive by a newly elected
     /// leader.
     /// </summary>
-    public bool IsKnownToAnswer(PeerId peer) => AnswersNow(peer) && !_unheardSinceElection.Contains(peer);
+    public bool IsKnownToRespond(PeerId peer) => RespondsNow(peer) && !_unheardSinceElection.Contains(peer);
 
     /// <summary>
     /// Returns the latest time such that a quorum of voters has responded to this replica at or after that time, in the

@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// This type checks what only the leader knows, which is whether peers respond and how far they have caught up. Whether
 /// a change is valid for the membership is decided when it is applied.
 /// </remarks>
-internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandAnswers answers)
+internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandResponses responses)
 {
     private readonly List<CommandTicket> _tickets = [];
 
@@ -23,24 +23,24 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             return;
         foreach (CommandTicket ticket in _tickets)
         {
-            if (RefusalOf(ticket.Command.ChangePeers) is { } code)
+            if (RejectionOf(ticket.Command.ChangePeers) is { } code)
             {
-                answers.Complete(ticket, new CommandResult { Error = code }, ErrorText.Of(code));
+                responses.Complete(ticket, new CommandResult { Error = code }, ErrorText.Of(code));
                 continue;
             }
-            answers.Proposed(ticket, replica.Raft.ProposeConfChange(PeerChanges.ToConfChange(ticket.Command.ChangePeers, ticket.Payload)));
+            responses.Proposed(ticket, replica.Raft.ProposeConfChange(PeerChanges.ToConfChange(ticket.Command.ChangePeers, ticket.Payload)));
         }
         _tickets.Clear();
     }
 
-    public void Refuse(ErrorCode code)
+    public void Reject(ErrorCode code)
     {
         foreach (CommandTicket ticket in _tickets)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _tickets.Clear();
     }
 
-    private ErrorCode? RefusalOf(ChangePeers change)
+    private ErrorCode? RejectionOf(ChangePeers change)
     {
         foreach (PeerChange one in change.Changes)
         {
@@ -49,7 +49,7 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
         }
         // Reject the change unless a majority of the resulting voters is responding now. A newly added voter has empty
         // storage and cannot respond yet, so it does not count.
-        return VotersAfter(change) is not { } voters || AreMost(voters, peers.AnswersNow) ? null : ErrorCode.QuorumAtRisk;
+        return VotersAfter(change) is not { } voters || IsMajority(voters, peers.RespondsNow) ? null : ErrorCode.QuorumAtRisk;
     }
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
     /// leader has not heard from yet. The wait lasts for at most an election timeout.
     /// </summary>
     private bool NeedsUnheardVoters(CommandTicket ticket) =>
-        VotersAfter(ticket.Command.ChangePeers) is { } voters && AreMost(voters, peers.AnswersNow) && !AreMost(voters, peers.IsKnownToAnswer);
+        VotersAfter(ticket.Command.ChangePeers) is { } voters && IsMajority(voters, peers.RespondsNow) && !IsMajority(voters, peers.IsKnownToRespond);
 
     /// <summary>
     /// Returns the voters after a change, or <see langword="null"/> if they do not change and the quorum is therefore
@@ -79,5 +79,5 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
         return true;
     }
 
-    private static bool AreMost(IReadOnlyList<PeerId> voters, Func<PeerId, bool> counts) => voters.Count(counts) > voters.Count / 2;
+    private static bool IsMajority(IReadOnlyList<PeerId> voters, Func<PeerId, bool> counts) => voters.Count(counts) > voters.Count / 2;
 }

@@ -62,7 +62,9 @@ public sealed record Envelope(
     public StorageAnswer? StorageAnswer { get; init; }
 }
 
-/// <summary>The information that the leader needs about each member's version and state (safety rules 25 and 9).</summary>
+/// <summary>
+/// The information that the leader needs about each member's version and state (safety rules 25 and 9).
+/// </summary>
 /// <param name="SupportedLevel">The highest feature level that the member can apply.</param>
 /// <param name="CheckIndex">
 /// The index of the last CheckState entry that the member applied, or 0 if it remembers none.

@@ -15,7 +15,7 @@ internal sealed class Envelopes(ReplicaContext replica, HeardPeers peers, StateC
         PromisedWriteSeq = replica.Writes.PromisedWriteSeq,
         CommitIndex = replica.Raft.CommitIndex,
         CommitTerm = replica.Raft.TermAt(replica.Raft.CommitIndex) ?? Term.Zero,
-        ClockUs = time.ToTellWith(message),
+        ClockUs = time.ClockReadingFor(message),
     };
 
     /// <summary>

@@ -10,7 +10,7 @@ namespace Coordinator.Replica;
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingMessages(
     ReplicaContext replica, ReplicaService service, HeardPeers peers, StorageHistoryCheck history, EpochChecks epochs, Quiescence quiescence,
-    LogTime time, CommandAnswers commands, Action drainRaft)
+    LogTime time, CommandResponses commands, Action drainRaft)
 {
     public void Receive(Envelope envelope)
     {
@@ -22,7 +22,7 @@ internal sealed class IncomingMessages(
             quiescence.WakeFor(envelope);
         // A new activation of the sender is asking which of its writes this peer has seen. Record its epoch before
         // responding, so that late votes and acknowledgments from its earlier activations are ignored from now on.
-        if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsWitness)
+        if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsDurabilityMarker)
             HearNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
         if (verdict is not null)
@@ -42,7 +42,7 @@ internal sealed class IncomingMessages(
             return;
         }
         peers.Reported(envelope);
-        if (!IsAnswer(message.Type) || envelope.ReceiverEpoch == replica.Stored.Epoch)
+        if (!IsResponse(message.Type) || envelope.ReceiverEpoch == replica.Stored.Epoch)
             Step(envelope);
     }
 
@@ -53,13 +53,13 @@ internal sealed class IncomingMessages(
     private void HearNewActivation(Envelope envelope)
     {
         drainRaft();
-        peers.BegunAnew(envelope.From, envelope.Epoch);
+        peers.RecordNewActivation(envelope.From, envelope.Epoch);
     }
 
     /// <summary>
     /// Returns whether a message is a response, which is valid only for the activation that sent the request.
     /// </summary>
-    private static bool IsAnswer(MessageType type) => type
+    private static bool IsResponse(MessageType type) => type
         is MessageType.AppResp or MessageType.VoteResp or MessageType.PreVoteResp
         or MessageType.HeartbeatResp or MessageType.ReadIndexResp;
 

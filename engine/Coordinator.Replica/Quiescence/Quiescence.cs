@@ -91,7 +91,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         _agreement.Ask(
             replica.Options.QuiesceElections > 0 && replica.Raft.IsLeaderAtRest && isIdle
             && replica.NowUs - _busyUs >= replica.Options.QuiesceElections * replica.Options.ElectionTimeoutUs);
-        CallSilentLeader();
+        CallUnresponsiveLeader();
     }
 
     /// <summary>
@@ -106,7 +106,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         else if (!IsQuiesced)
             IsQuiesced = isAtRest && (_agreement.IsAsking ? replica.Raft.IsLeaderAtRest && AllRest() : Agrees());
         if (IsQuiesced && _agreement.Asked is not null)
-            TellRest();
+            ReportQuiesced();
         _agreement.TurnEnds();
     }
 
@@ -120,7 +120,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// Wakes the replica and discards all agreements to quiesce. Called after this replica's role or its leader has
     /// changed, or the Raft node was recreated.
     /// </summary>
-    public void BeginAnew()
+    public void Restart()
     {
         Touch();
         _agreement.Forget();
@@ -176,7 +176,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     /// A delayed message may have woken this peer after the leader quiesced. A voter would eventually wake the group by
     /// starting an election, but a learner cannot start one.
     /// </remarks>
-    private void CallSilentLeader()
+    private void CallUnresponsiveLeader()
     {
         RawNode raft = replica.Raft;
         if (replica.Options.QuiesceElections == 0 || raft.Leader.IsNone || raft.IsLeader
@@ -215,7 +215,7 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         && _agreement.Asked is { } asked && IsAsKnown(asked)
         && replica.NowUs - _busyUs >= replica.Options.ElectionTimeoutUs;
 
-    private void TellRest()
+    private void ReportQuiesced()
     {
         List<Envelope> send = replica.Effects.Send;
         for (int i = 0; i < send.Count; i++)

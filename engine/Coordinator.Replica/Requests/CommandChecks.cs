@@ -7,20 +7,20 @@ namespace Coordinator.Replica;
 /// Checks commands before the leader proposes them. It rejects commands above the group's feature level, commands that
 /// exceed the group's size limit, and job runs that are not due.
 /// </summary>
-internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answers)
+internal sealed class CommandChecks(ReplicaContext replica, CommandResponses responses)
 {
     /// <summary>Checks a command.</summary>
     /// <returns>The error, or <see langword="null"/> if the command can be proposed.</returns>
-    public (ErrorCode Code, string Message)? RefusalOf(Command command)
+    public (ErrorCode Code, string Message)? RejectionOf(Command command)
     {
         // Reject a command that requires a higher feature level than the group has. Every replica would treat it as an
         // unknown operation (safety rule 25).
         if (FeatureLevels.Required(command) > replica.State.FeatureLevel)
             return (ErrorCode.MemberNotUpgraded, UnknownText(command));
-        ErrorCode code = IsTooMuch(command) ? ErrorCode.ConfigurationFull
+        ErrorCode code = ExceedsSizeLimit(command) ? ErrorCode.ConfigurationFull
             : replica.State.IsEarly(command, replica.UnixMs) ? ErrorCode.RunNotDue
             : ErrorCode.Ok;
-        return code != ErrorCode.Ok && !answers.MayHaveHappened(command) ? (code, ErrorText.Of(code)) : null;
+        return code != ErrorCode.Ok && !responses.MayHaveHappened(command) ? (code, ErrorText.Of(code)) : null;
     }
 
     private string UnknownText(Command command)
@@ -34,21 +34,22 @@ internal sealed class CommandChecks(ReplicaContext replica, CommandAnswers answe
             Command.OperationOneofCase.PutAccessPolicy when needed == FeatureLevels.Quotas => "An access policy with quotas",
             var operation => $"{operation}",
         };
-        return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
+        return $"{what} requires feature level {needed}, but the group is at level {replica.State.FeatureLevel}. "
+            + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {needed}).";
     }
 
     /// <summary>Returns whether a command would grow a group that has reached its size limit.</summary>
-    private bool IsTooMuch(Command command)
+    private bool ExceedsSizeLimit(Command command)
     {
         long bytes = replica.State.Bytes;
-        long bytesMax = replica.Options.StateBytesMax;
+        long maxBytes = replica.Options.StateBytesMax;
         return (replica.State.ConfigurationBytes >= replica.Options.ConfigurationBytesMax && Grows(command))
-            || (bytes >= bytesMax
+            || (bytes >= maxBytes
                 && (Grows(command) || command.OperationCase is Command.OperationOneofCase.AcquireLock or Command.OperationOneofCase.PutJob
                     or Command.OperationOneofCase.AcquireLease or Command.OperationOneofCase.Proclaim))
             // Allow new sessions until the state is 1/16 above its size limit, because a client needs a session to
             // delete keys and release locks.
-            || (bytes - bytesMax >= bytesMax / 16 && command.CreateSession is not null);
+            || (bytes - maxBytes >= maxBytes / 16 && command.CreateSession is not null);
     }
 
     private bool Grows(Command command) => Grows(command.PutConfig)

@@ -85,7 +85,7 @@ internal sealed class ReadRounds(long retryUs)
     /// Moves the reads of the current round back to the queue when this replica becomes the leader. A round that it
     /// started as a follower skipped the epoch check that a leader needs.
     /// </summary>
-    public void BeginAnew()
+    public void Restart()
     {
         if (_current is not { } current)
             return;

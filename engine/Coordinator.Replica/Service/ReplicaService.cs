@@ -7,8 +7,8 @@ namespace Coordinator.Replica;
 /// Each of those requests completes once, either as rejected or with an unknown outcome.
 /// </summary>
 internal sealed class ReplicaService(
-    ReplicaContext replica, Quiescence quiescence, LogTime time, StorageHistoryCheck history, CommandAnswers commands, Proposer proposer,
-    ReadAnswers reads, WatchAnswers watches)
+    ReplicaContext replica, Quiescence quiescence, LogTime time, StorageHistoryCheck history, CommandResponses commands, Proposer proposer,
+    ReadResponses reads, WatchResponses watches)
 {
     private bool _isTakenOut;
 
@@ -51,13 +51,13 @@ internal sealed class ReplicaService(
         time.Stop();
         replica.Effects.LeadershipChanged = true;
         replica.Effects.Halted = HasEnded;
-        reads.RefuseUnconfirmed();
-        watches.RefuseParked();
+        reads.RejectUnconfirmed();
+        watches.RejectParked();
         if (!HasEnded)
             return;
-        reads.RefuseAll(ErrorCode.Stopping);
+        reads.RejectAll(ErrorCode.Stopping);
         commands.FailAll("This replica has stopped. The command may or may not have been executed.");
-        proposer.Refuse();
+        proposer.Reject();
     }
 
     /// <summary>

@@ -41,8 +41,8 @@ internal sealed class ReplicaSnapshots
     /// Prevents compaction of the log entries that followers still need after the snapshots that were sent to them.
     /// Call this method before the log is compacted.
     /// </summary>
-    public void KeepWhatFollowersNeed() => _replica.Writes.NeededFrom = _replica.IsLeader
-        ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasAnsweredLately)
+    public void RetainEntriesForFollowers() => _replica.Writes.NeededFrom = _replica.IsLeader
+        ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasRespondedRecently)
         : long.MaxValue;
 
     /// <summary>
@@ -67,6 +67,6 @@ internal sealed class ReplicaSnapshots
 
     public SavedState Save() => SavedState.Of(_replica.State, _taker.Take(_replica.State));
 
-    private bool HasAnsweredLately(PeerId peer) =>
+    private bool HasRespondedRecently(PeerId peer) =>
         _peers.HeardUs(peer) is { } heardUs && _replica.NowUs - heardUs < _replica.Options.SnapshotTimeoutUs;
 }

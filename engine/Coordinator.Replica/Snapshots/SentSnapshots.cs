@@ -38,17 +38,17 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
     /// <see cref="long.MaxValue"/> if no follower is catching up.
     /// </summary>
     /// <param name="tail">The maximum lag, in entries, at which a follower counts as caught up.</param>
-    /// <param name="answers">
+    /// <param name="responses">
     /// Returns whether a follower is responsive. No entries are retained for an unresponsive follower.
     /// </param>
-    public long NeededFrom(Status leader, long tail, Func<PeerId, bool> answers)
+    public long NeededFrom(Status leader, long tail, Func<PeerId, bool> responses)
     {
         long first = long.MaxValue;
         foreach (PeerProgress follower in leader.Progress)
         {
             if (!_indexes.TryGetValue(follower.Peer, out long sent))
                 continue;
-            if (!answers(follower.Peer) || (follower.Match >= sent && follower.Match >= leader.LastIndex - tail))
+            if (!responses(follower.Peer) || (follower.Match >= sent && follower.Match >= leader.LastIndex - tail))
                 _indexes.Remove(follower.Peer);
             else
                 first = Math.Min(first, Math.Max(sent, follower.Match) + 1);

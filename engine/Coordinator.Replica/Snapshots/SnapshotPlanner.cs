@@ -33,12 +33,12 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
         _bytes += entry.Data.Length;
     }
 
-    public bool IsDue => !IsUnderWay && (_isAskedFor || _entries >= EntriesMax || _bytes >= options.SnapshotBytes);
+    public bool IsDue => !IsUnderWay && (_isAskedFor || _entries >= MaxEntries || _bytes >= options.SnapshotBytes);
 
     // A snapshot of a large state costs as much as hundreds of thousands of log entries. Take such snapshots less often
     // to keep the cost per entry small.
-    private long EntriesMax =>
-        options.SnapshotEntries * Math.Clamp(_lastBytes / ReplicaOptions.SmallSnapshotBytes, 1, ReplicaOptions.SnapshotStretchMax);
+    private long MaxEntries =>
+        options.SnapshotEntries * Math.Clamp(_lastBytes / ReplicaOptions.SmallSnapshotBytes, 1, ReplicaOptions.MaxSnapshotStretch);
 
     /// <summary>Whether no snapshot is due or in progress.</summary>
     public bool IsIdle => !IsUnderWay && !IsDue;

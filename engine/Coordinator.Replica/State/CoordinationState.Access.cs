@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Enforces the access policy that is current at each entry's position in the log (safety rule 28). The entry that changes the
-/// policy also ends the sessions, waits and grants that the new policy forbids.
+/// Enforces the access policy that is current at each entry's position in the log (safety rule 28). The entry that
+/// changes the policy also ends the sessions, waits and grants that the new policy forbids.
 /// </summary>
 public sealed partial class CoordinationState
 {
@@ -45,7 +45,7 @@ public sealed partial class CoordinationState
         if (Quotas.Binds(context.Caller) && Sessions.FindRepeated(command.CreateSession) is null && FindExceededBySession(owner) is { } exceeded)
             return OperationResult.Exceeds(exceeded).ToApplyResult();
         CommandResult created = Sessions.Create(command, owner, context);
-        return created.Error == ErrorCode.Ok ? new ApplyResult(created, 0) : Refuse(created.Error);
+        return created.Error == ErrorCode.Ok ? new ApplyResult(created, 0) : Reject(created.Error);
     }
 
     private ExceededQuota? FindExceededBySession(Principal owner) => Quotas.FindExceeded(owner, quotas => quotas.CountSession(owner, 1));
@@ -62,7 +62,7 @@ public sealed partial class CoordinationState
         PutAccessPolicy put = command.PutAccessPolicy;
         long before = Access.Policy.Version;
         if (put.HasExpectedVersion && put.ExpectedVersion != before)
-            return Refuse(ErrorCode.ConditionFailed, $"The access policy is at version {before}, but version {put.ExpectedVersion} was expected.");
+            return Reject(ErrorCode.ConditionFailed, $"The access policy is at version {before}, but version {put.ExpectedVersion} was expected.");
         // The policy is being copied from another group, which already assigned its version. If this group has that
         // version or a later one, the command is either a retry or is outdated.
         if (put.Policy.Version != 0 && put.Policy.Version <= before)
@@ -79,10 +79,13 @@ public sealed partial class CoordinationState
         next.Replace(policy);
         if (!next.MayAdminister(command.Identity))
         {
-            string remedy = policy.Enabled ? "Bind that identity to a role with the administer permission, or use" : "While no policy is enabled, changing it requires";
-            return Refuse(
+            string remedy = policy.Enabled
+                ? "Bind that identity to a role with the administer permission, or use"
+                : "While no policy is enabled, changing it requires";
+            return Reject(
                 ErrorCode.InvalidRequest,
-                $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. {remedy} the operator token, which is in the server's data directory.");
+                $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. "
+                + $"{remedy} the operator token, which is in the server's data directory.");
         }
         // Write an audit record, also when the change disables the policy. Write it first, so that it precedes the
         // records of any sessions and keys that the new policy removes.
@@ -91,7 +94,7 @@ public sealed partial class CoordinationState
         Access.Replace(policy);
         Quotas.Restart(this);
         if (policy.Enabled)
-            EndWhatIsForbidden(context);
+            RevokeForbiddenItems(context);
         context.Effects.AccessChanged = true;
         return new ApplyResult(new CommandResult { Outcome = Outcome.Done, Version = policy.Version }, 0);
     }
@@ -112,7 +115,7 @@ public sealed partial class CoordinationState
         return result.ToApplyResult();
     }
 
-    private void EndWhatIsForbidden(in ApplyContext context)
+    private void RevokeForbiddenItems(in ApplyContext context)
     {
         var sessions = new List<Session>(Sessions.Count);
         foreach (Session session in Sessions.ById.All())

@@ -55,13 +55,13 @@ public sealed partial class CoordinationState
             LogTimeUs = stampUs;
         if (command is not null)
             command = FeatureLevels.AsReadAt(FeatureLevel, command);
-        long toldMs = FeatureLevel >= FeatureLevels.TimesOfDay ? unixMs ?? command?.UnixMs ?? 0 : 0;
-        NoteTimeOfDay(toldMs);
+        long reportedMs = FeatureLevel >= FeatureLevels.TimesOfDay ? unixMs ?? command?.UnixMs ?? 0 : 0;
+        NoteTimeOfDay(reportedMs);
         var context = new ApplyContext(index, LogTimeUs, effects) { Level = FeatureLevel, UnixMs = UnixMs, Caller = CallerOf(command) };
         EffectCounts before = EffectCounts.Of(effects);
 
         if (stampUs != 0)
-            EndWhatIsDue(context);
+            ExpireDueItems(context);
         ApplyResult result = change is not null ? ExecuteChange(command, change, context)
             : command is null ? new ApplyResult(Nothing, 0)
             : Execute(command, context);
@@ -70,8 +70,8 @@ public sealed partial class CoordinationState
         if (result.WaitIndex != 0)
             result = FinalIfEnded(result, effects, before.WaitsEnded);
 
-        if (toldMs > 0)
-            _hash.Add(toldMs);
+        if (reportedMs > 0)
+            _hash.Add(reportedMs);
         HashEntry(stampUs, command, result.Result);
         before.HashAllSince(effects, ref _hash);
         return result.Result.Error == ErrorCode.RequestIdStale ? ResumeWait(command!) ?? result : result;
@@ -96,12 +96,12 @@ public sealed partial class CoordinationState
     /// new leader's clock can be a little behind. A much earlier time means that the clock was set back, and is
     /// accepted.
     /// </summary>
-    private void NoteTimeOfDay(long toldMs)
+    private void NoteTimeOfDay(long reportedMs)
     {
-        if (toldMs is <= 0 or > StateSnapshot.UnixMsMax || (toldMs <= UnixMs && UnixMs - toldMs <= ClocksDifferMs))
+        if (reportedMs is <= 0 or > StateSnapshot.MaxUnixMs || (reportedMs <= UnixMs && UnixMs - reportedMs <= ClocksDifferMs))
             return;
-        UnixMs = toldMs;
-        Config.History.BeginTimes(Revision, toldMs);
+        UnixMs = reportedMs;
+        Config.History.BeginTimes(Revision, reportedMs);
     }
 
     /// <summary>
@@ -144,7 +144,7 @@ public sealed partial class CoordinationState
 
     // Ends the sessions, waits, leases and other objects whose deadlines have passed, ordered by deadline and then by
     // ID. Nothing is granted until all of them have ended (safety rule 17).
-    private void EndWhatIsDue(in ApplyContext context)
+    private void ExpireDueItems(in ApplyContext context)
     {
         while (_due.PeekDue(context.LogTimeUs) is { } item)
         {
@@ -172,12 +172,12 @@ public sealed partial class CoordinationState
     {
         // Validate the command again. The leader has already done so, but it may run a different version, and the
         // result must not depend on that.
-        if (CommandRules.Check(command) is { } refusal)
-            return Refuse(refusal.Code, refusal.Message);
+        if (CommandRules.Check(command) is { } rejection)
+            return Reject(rejection.Code, rejection.Message);
         if (command.SessionId != 0)
             return ExecuteInSession(command, context);
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
-            return Refuse(forbidden);
+            return Reject(forbidden);
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.PutAccessPolicy:
@@ -192,7 +192,7 @@ public sealed partial class CoordinationState
                 when Sessions.FindRepeated(command.CreateSession) is { } known && !Access.IsOwn(known.Owner, command.Identity):
             case Command.OperationOneofCase.AcquireLease
                 when Holdings.FindRepeated(command.AcquireLease) is { } live && !Access.IsOwn(live.Lease!.Owner, command.Identity):
-                return Refuse(ErrorCode.RequestMismatch);
+                return Reject(ErrorCode.RequestMismatch);
             case Command.OperationOneofCase.CreateSession:
                 return CreateSession(command, context);
             case Command.OperationOneofCase.KeepAlive:
@@ -210,7 +210,7 @@ public sealed partial class CoordinationState
                 return Holdings.AcquireLease(command.AcquireLease, LeaseOwnerOf(command), context);
             case Command.OperationOneofCase.RenewLease when IsLeaseOfOther(command.RenewLease.Name, command.RenewLease.LeaseId, command):
             case Command.OperationOneofCase.ReleaseLease when IsLeaseOfOther(command.ReleaseLease.Name, command.ReleaseLease.LeaseId, command):
-                return Refuse(ErrorCode.LeaseNotFound);
+                return Reject(ErrorCode.LeaseNotFound);
             case Command.OperationOneofCase.RenewLease:
                 return Holdings.RenewLease(command.RenewLease, LeaseOwnerOf(command), context);
             case Command.OperationOneofCase.ReleaseLease:
@@ -226,7 +226,7 @@ public sealed partial class CoordinationState
             case Command.OperationOneofCase.EndHoldBack:
                 return Recorded(Holdings.EndHoldBack(context), command, new AuditedChange("end-hold-back", ""), context).ToApplyResult();
             case Command.OperationOneofCase.ChangePeers:
-                return Refuse(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");
+                return Reject(ErrorCode.PeerChangeRefused, "Peers can be changed only by a membership entry.");
             case var operation when ConfigCommands.Knows(operation):
                 return WithOperations(Configure(command, session: null, context).ToApplyResult());
             default:
@@ -242,7 +242,7 @@ public sealed partial class CoordinationState
     private ApplyResult ExecuteInSession(Command command, in ApplyContext context)
     {
         if (Sessions.Find(command.SessionId) is not { } session || !Access.IsOwn(session.Owner, command.Identity))
-            return Refuse(ErrorCode.SessionNotFound);
+            return Reject(ErrorCode.SessionNotFound);
         if (command.Identity is not null)
             Quotas.ChangeOwner(session, session.Owner.AfterUseBy(Access.PrincipalOf(command.Identity)));
         return WithOperations(ExecuteOnce(session, command, context));
@@ -258,10 +258,10 @@ public sealed partial class CoordinationState
         }
         else
         {
-            if (CommandRules.Check(command) is { } refusal)
-                return Refuse(refusal.Code, refusal.Message);
+            if (CommandRules.Check(command) is { } rejection)
+                return Reject(rejection.Code, rejection.Message);
             if (command.ChangePeers is null)
-                return Refuse(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
+                return Reject(ErrorCode.InvalidRequest, "A membership entry must contain a membership change.");
             (next, OperationResult changed, string? message) = PeerChanges.Apply(Membership, command.ChangePeers);
             result = changed.ToApplyResult();
             if (message is not null)
@@ -284,24 +284,24 @@ public sealed partial class CoordinationState
         if (command.RequestId == 0)
             return ExecuteInSession(session, command, context).ToApplyResult(context.Index);
         if (command.RequestId < requests.AnsweredBelow)
-            return Refuse(ErrorCode.RequestIdStale);
+            return Reject(ErrorCode.RequestIdStale);
         Fingerprint fingerprint = Fingerprint.Of(command);
         if (requests.TryGet(command.RequestId, out StoredRequest stored))
         {
             if (!stored.Fingerprint.Matches(fingerprint))
-                return Refuse(ErrorCode.RequestMismatch);
+                return Reject(ErrorCode.RequestMismatch);
             // Some fields of the result are not stored in snapshots. Recompute them from the current state, so that all
             // replicas return the same result.
             bool isKept = session.FindClaimByRequest(command.RequestId) is { IsKept: true };
             ClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
-            return HoldingTable.AsItIs(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
+            return HoldingTable.WithCurrentState(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
         // These two operations store no result of their own, so the limit on open requests does not apply to them. A
         // cancellation stores its result under the ID of the canceled acquire request.
         bool isStored = command.OperationCase
             is not (Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession);
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
-            return Refuse(ErrorCode.TooManyOpenRequests);
+            return Reject(ErrorCode.TooManyOpenRequests);
 
         OperationResult result = ExecuteInSession(session, command, context);
         if (isStored)
@@ -317,7 +317,7 @@ public sealed partial class CoordinationState
         // A permission error is stored like any other result. A late retry therefore gets the same error and is not
         // executed, even if the caller has regained the permission (safety rule 14).
         if (FindForbidden(command) is not ErrorCode.Ok and var forbidden)
-            return OperationResult.Refused(forbidden);
+            return OperationResult.Rejected(forbidden);
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.EndSession:
@@ -355,8 +355,8 @@ public sealed partial class CoordinationState
     private OperationResult Acquire(Session session, Command command, in ApplyContext context)
     {
         AcquireLock acquire = command.AcquireLock;
-        if (acquire.Run is not null && !IsOwnRun(session, acquire) && Jobs.FindRefusal(acquire, context) is not ErrorCode.Ok and var refused)
-            return OperationResult.Refused(refused);
+        if (acquire.Run is not null && !IsOwnRun(session, acquire) && Jobs.FindRejection(acquire, context) is not ErrorCode.Ok and var rejected)
+            return OperationResult.Rejected(rejected);
         OperationResult result = Holdings.Acquire(session, acquire, command.RequestId, context);
         if (acquire.Run is not null && result.Outcome == Outcome.Granted)
             Jobs.Start(acquire, result.Token, context);
@@ -367,7 +367,7 @@ public sealed partial class CoordinationState
     /// Returns whether the session already holds the lock for this job run. In that case, the session may have missed
     /// the original response, so it gets the "already held" result with the fencing token.
     /// </summary>
-    private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsGoingOn(acquire, out long token)
+    private bool IsOwnRun(Session session, AcquireLock acquire) => Jobs.IsRunInProgress(acquire, out long token)
         && Holdings.Find(HoldingKind.Lock, acquire.Name) is { } resource && session.FirstHoldingOf(resource)?.Claim.Token == token;
 
     private OperationResult PutJob(Session session, Command command, in ApplyContext context)
@@ -444,7 +444,7 @@ public sealed partial class CoordinationState
     private static ApplyResult FinalResult(CommandResult result) =>
         new(result, 0, result.Error == ErrorCode.Ok ? null : ErrorText.Of(result.Error));
 
-    private static ApplyResult Refuse(ErrorCode code, string? message = null) =>
+    private static ApplyResult Reject(ErrorCode code, string? message = null) =>
         new(new CommandResult { Error = code }, 0, message ?? ErrorText.Of(code));
 
     private void HashEntry(long stampUs, Command? command, CommandResult result)

@@ -174,7 +174,7 @@ public sealed partial class CoordinationState
 
     /// <inheritdoc cref="JobTable.IsEarly"/>
     internal bool IsEarly(Command command, long unixMs) => command.AcquireLock is { Run: not null } acquire
-        && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsGoingOn(acquire, out _);
+        && Jobs.IsEarly(acquire, unixMs) && !Jobs.IsRunInProgress(acquire, out _);
 
     /// <summary>
     /// Returns the latest log time at which a live session or lease was renewed, or 0 if there is none.
@@ -193,8 +193,8 @@ public sealed partial class CoordinationState
 
     /// <inheritdoc cref="ConfigEventPage.Read"/>
     internal ConfigEventPage ReadEvents(
-        string key, bool isPrefix, long fromRevision, int bytesMax, bool withPrevious = false) =>
-        ConfigEventPage.Read(Config, key, isPrefix, fromRevision, bytesMax, withPrevious);
+        string key, bool isPrefix, long fromRevision, int maxBytes, bool withPrevious = false) =>
+        ConfigEventPage.Read(Config, key, isPrefix, fromRevision, maxBytes, withPrevious);
 
     /// <summary>Runs a query at <see cref="LogTimeUs"/>.</summary>
     public QueryAnswer Query(Query query) => Query(query, nowUs: 0);
@@ -203,7 +203,7 @@ public sealed partial class CoordinationState
     /// Runs a query against this replica's current state. A rejected query returns a response with an error code.
     /// </summary>
     /// <param name="nowUs">The current log time, if it is known to be later than <see cref="LogTimeUs"/>.</param>
-    public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Answer(this, query, Math.Max(nowUs, LogTimeUs));
+    public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Response(this, query, Math.Max(nowUs, LogTimeUs));
 
     /// <summary>Writes a snapshot. Replicas that applied the same entries write the same bytes.</summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => Freeze().WriteSnapshot(output);

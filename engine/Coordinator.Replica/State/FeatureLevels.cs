@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The feature levels that this version can apply (safety rule 25). A group's level is replicated and determines how entries
-/// are applied, so replicas of different versions never apply an entry differently.
+/// The feature levels that this version can apply (safety rule 25). A group's level is replicated and determines how
+/// entries are applied, so replicas of different versions never apply an entry differently.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class FeatureLevels

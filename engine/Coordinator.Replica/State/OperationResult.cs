@@ -25,7 +25,7 @@ internal readonly record struct OperationResult(
 
     public static OperationResult Done(long token = 0) => new(ErrorCode.Ok, Outcome.Done, token);
 
-    public static OperationResult Refused(ErrorCode error) => new(error, Outcome.None);
+    public static OperationResult Rejected(ErrorCode error) => new(error, Outcome.None);
 
     public static OperationResult Exceeds(ExceededQuota quota) => new(ErrorCode.QuotaExceeded, Outcome.None, Quota: quota);
 

@@ -10,9 +10,9 @@ internal static class StateQueries
 {
     /// <summary>Runs a query.</summary>
     /// <param name="nowUs">The current log time, which is not earlier than the state's log time.</param>
-    public static QueryAnswer Answer(CoordinationState state, Query query, long nowUs)
+    public static QueryAnswer Response(CoordinationState state, Query query, long nowUs)
     {
-        var answer = new QueryAnswer
+        var response = new QueryAnswer
         {
             Position = new Position
             {
@@ -22,47 +22,47 @@ internal static class StateQueries
                 Revision = state.Revision,
             },
         };
-        if (QueryRules.Check(query) is { } refusal)
-            return Refuse(answer, refusal.Code, refusal.Message);
+        if (QueryRules.Check(query) is { } rejection)
+            return Reject(response, rejection.Code, rejection.Message);
         if (AccessChecks.Check(state, query) is not ErrorCode.Ok and var forbidden)
-            return Refuse(answer, forbidden);
+            return Reject(response, forbidden);
         return query.QueryCase switch
         {
             Query.QueryOneofCase.GetConfig =>
-                WithCode(answer, ConfigQueries.Get(state.Config, query.GetConfig, answer)),
+                WithCode(response, ConfigQueries.Get(state.Config, query.GetConfig, response)),
             Query.QueryOneofCase.ListConfig =>
-                WithCode(answer, ConfigQueries.List(state.Config, query.ListConfig, answer)),
-            Query.QueryOneofCase.GetLock => GetLock(state, query.GetLock, nowUs, answer),
-            Query.QueryOneofCase.ListLocks => ListLocks(state, query.ListLocks, nowUs, answer),
-            Query.QueryOneofCase.GetSession => GetSession(state, query.GetSession.SessionId, nowUs, answer),
-            Query.QueryOneofCase.ListSessions => ListSessions(state, query.ListSessions, nowUs, answer),
-            Query.QueryOneofCase.GetWait => GetWait(state, query.GetWait, nowUs, answer),
-            Query.QueryOneofCase.ListForcedReleases => ListForcedReleases(state, query.ListForcedReleases, nowUs, answer),
-            Query.QueryOneofCase.FindHoldings => HoldingSearch.Answer(state.Holdings, query.FindHoldings, nowUs, answer),
-            Query.QueryOneofCase.ListPastHoldings => EndedSearch.Answer(state.Holdings, query.ListPastHoldings, answer),
-            Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, answer),
-            Query.QueryOneofCase.FindKeys => KeySearch.Answer(state.Config, query.FindKeys, answer),
+                WithCode(response, ConfigQueries.List(state.Config, query.ListConfig, response)),
+            Query.QueryOneofCase.GetLock => GetLock(state, query.GetLock, nowUs, response),
+            Query.QueryOneofCase.ListLocks => ListLocks(state, query.ListLocks, nowUs, response),
+            Query.QueryOneofCase.GetSession => GetSession(state, query.GetSession.SessionId, nowUs, response),
+            Query.QueryOneofCase.ListSessions => ListSessions(state, query.ListSessions, nowUs, response),
+            Query.QueryOneofCase.GetWait => GetWait(state, query.GetWait, nowUs, response),
+            Query.QueryOneofCase.ListForcedReleases => ListForcedReleases(state, query.ListForcedReleases, nowUs, response),
+            Query.QueryOneofCase.FindHoldings => HoldingSearch.Response(state.Holdings, query.FindHoldings, nowUs, response),
+            Query.QueryOneofCase.ListPastHoldings => EndedSearch.Response(state.Holdings, query.ListPastHoldings, response),
+            Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
+            Query.QueryOneofCase.FindKeys => KeySearch.Response(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit
                 or Query.QueryOneofCase.ListQuotas =>
-                WithCode(answer, AccessQueries.Answer(state, query, nowUs, answer)),
-            Query.QueryOneofCase.ListJobs => WithCode(answer, JobQueries.Answer(state, query.ListJobs, nowUs, answer)),
+                WithCode(response, AccessQueries.Response(state, query, nowUs, response)),
+            Query.QueryOneofCase.ListJobs => WithCode(response, JobQueries.Response(state, query.ListJobs, nowUs, response)),
             _ => throw new InvalidOperationException($"The unknown query {query.QueryCase} passed validation."),
         };
     }
 
-    private static QueryAnswer WithCode(QueryAnswer answer, ErrorCode code) =>
-        code == ErrorCode.Ok ? answer : Refuse(answer, code);
+    private static QueryAnswer WithCode(QueryAnswer response, ErrorCode code) =>
+        code == ErrorCode.Ok ? response : Reject(response, code);
 
-    private static QueryAnswer GetLock(CoordinationState state, GetLock query, long nowUs, QueryAnswer answer)
+    private static QueryAnswer GetLock(CoordinationState state, GetLock query, long nowUs, QueryAnswer response)
     {
         if (state.Holdings.Find(query.Kind, query.Name) is not { } resource)
-            return Refuse(answer, ErrorCode.LockNotFound, HoldingText.Of(ErrorCode.LockNotFound, query.Kind));
-        answer.Locks.Add(HoldingQueries.Describe(resource, nowUs, asked: query));
-        return answer;
+            return Reject(response, ErrorCode.LockNotFound, HoldingText.Of(ErrorCode.LockNotFound, query.Kind));
+        response.Locks.Add(HoldingQueries.Describe(resource, nowUs, asked: query));
+        return response;
     }
 
-    private static QueryAnswer ListLocks(CoordinationState state, ListLocks list, long nowUs, QueryAnswer answer)
+    private static QueryAnswer ListLocks(CoordinationState state, ListLocks list, long nowUs, QueryAnswer response)
     {
         var page = new Page(list.Limit);
         SortedBlocks<string, Resource, OrdinalOrder>.Cursor resources =
@@ -72,25 +72,25 @@ internal static class StateQueries
             LockInfo info = HoldingQueries.Describe(resources.Current, nowUs);
             if (!page.Takes(info.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.Locks.Add(info);
+            response.Locks.Add(info);
         }
-        return answer;
+        return response;
     }
 
-    private static QueryAnswer GetWait(CoordinationState state, GetWait query, long nowUs, QueryAnswer answer)
+    private static QueryAnswer GetWait(CoordinationState state, GetWait query, long nowUs, QueryAnswer response)
     {
         if (HoldingQueries.FindWait(state, query) is not { } claim)
-            return Refuse(answer, ErrorCode.NotWaiting);
+            return Reject(response, ErrorCode.NotWaiting);
         // All resources of the waiting request must fit in one response, so divide the size limit among them.
         foreach (ClaimPart part in claim.Parts)
-            answer.Locks.Add(HoldingQueries.Describe(part.Resource, nowUs, upTo: claim, HoldingQueries.BytesMax / claim.Parts.Count));
-        return answer;
+            response.Locks.Add(HoldingQueries.Describe(part.Resource, nowUs, upTo: claim, HoldingQueries.MaxBytes / claim.Parts.Count));
+        return response;
     }
 
-    private static QueryAnswer ListForcedReleases(CoordinationState state, ListForcedReleases list, long nowUs, QueryAnswer answer)
+    private static QueryAnswer ListForcedReleases(CoordinationState state, ListForcedReleases list, long nowUs, QueryAnswer response)
     {
         var page = new Page(list.Limit);
         long number = state.ForcedReleases.FirstNumber;
@@ -101,26 +101,26 @@ internal static class StateQueries
                 continue;
             if (!page.Takes(forced.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.ForcedReleases.Add(forced);
+            response.ForcedReleases.Add(forced);
         }
-        return answer;
+        return response;
     }
 
-    private static QueryAnswer GetSession(CoordinationState state, long sessionId, long nowUs, QueryAnswer answer)
+    private static QueryAnswer GetSession(CoordinationState state, long sessionId, long nowUs, QueryAnswer response)
     {
         if (state.Sessions.Find(sessionId) is not { } session)
-            return Refuse(answer, ErrorCode.SessionNotFound);
+            return Reject(response, ErrorCode.SessionNotFound);
         SessionInfo info = Describe(session, nowUs);
         info.Holdings.Add(HoldingQueries.HeldBy(session));
         info.Waits.Add(HoldingQueries.WaitsOf(session, nowUs));
-        answer.Sessions.Add(info);
-        return answer;
+        response.Sessions.Add(info);
+        return response;
     }
 
-    private static QueryAnswer ListSessions(CoordinationState state, ListSessions list, long nowUs, QueryAnswer answer)
+    private static QueryAnswer ListSessions(CoordinationState state, ListSessions list, long nowUs, QueryAnswer response)
     {
         var page = new Page(list.Limit);
         foreach (Session session in state.Sessions.ById.After(list.AfterSessionId))
@@ -128,12 +128,12 @@ internal static class StateQueries
             SessionInfo info = Describe(session, nowUs);
             if (!page.Takes(info.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.Sessions.Add(info);
+            response.Sessions.Add(info);
         }
-        return answer;
+        return response;
     }
 
     internal static SortedBlocks<string, T, OrdinalOrder>.Cursor Start<T>(
@@ -171,11 +171,11 @@ internal static class StateQueries
         return info;
     }
 
-    private static QueryAnswer Refuse(QueryAnswer answer, ErrorCode code, string? message = null)
+    private static QueryAnswer Reject(QueryAnswer response, ErrorCode code, string? message = null)
     {
-        answer.Error = code;
-        answer.Message = message ?? ErrorText.Of(code);
-        return answer;
+        response.Error = code;
+        response.Message = message ?? ErrorText.Of(code);
+        return response;
     }
 
     /// <summary>

@@ -40,7 +40,8 @@ internal sealed class StateSize
     /// <summary>Adds the size of a job to the estimate, or updates that size after a change.</summary>
     public void Count(Job job)
     {
-        int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "") + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
+        int bytes = JobBytes + Of(job.Name) + Of(job.Schedule) + Of(job.Owner ?? "")
+            + (sizeof(ulong) * (job.Replaced.Count + (2 * job.Started.Ranges.Count))) + (FollowerBytes * job.Followers.Count)
             + (job.Run is { } run ? RunBytes + Of(run.Instance) : 0);
         foreach (PastRun past in job.Past)
             bytes += PastRunBytes + Of(past.Run.Instance) + Of(past.Message);

@@ -20,7 +20,8 @@ public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, str
     /// Returns the rollback message for storage that is behind the position that the durability marker recorded.
     /// </summary>
     public static string Against(StorageMark stored, StorageMark seen) =>
-        $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, but {Title} records activation {seen.Epoch} and write {seen.WriteSeq}.";
+        $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, "
+        + $"but {Title} records activation {seen.Epoch} and write {seen.WriteSeq}.";
 }
 
 /// <summary>The data with which an activation checks that its storage was not rolled back.</summary>

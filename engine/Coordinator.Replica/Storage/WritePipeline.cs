@@ -207,17 +207,17 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
 
     /// <summary>
     /// Returns the highest index that can be compacted while the newest entries before the snapshot are retained for
-    /// slow followers. At most <paramref name="entriesMax"/> entries and <paramref name="bytesMax"/> bytes are
+    /// slow followers. At most <paramref name="maxEntries"/> entries and <paramref name="maxBytes"/> bytes are
     /// retained.
     /// </summary>
-    private static long BeforeTail(MemoryStorage log, long snapshotIndex, long entriesMax, long bytesMax)
+    private static long BeforeTail(MemoryStorage log, long snapshotIndex, long maxEntries, long maxBytes)
     {
-        long before = snapshotIndex - entriesMax;
+        long before = snapshotIndex - maxEntries;
         long bytes = 0;
         for (long index = snapshotIndex; index > before && index >= log.FirstIndex; index--)
         {
             bytes += SizeAt(log, index);
-            if (bytes > bytesMax)
+            if (bytes > maxBytes)
                 return index;
         }
         return before;

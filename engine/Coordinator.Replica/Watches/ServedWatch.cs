@@ -41,7 +41,7 @@ internal abstract class ServedWatch(Watch watch, long nowUs)
 
     /// <summary>
     /// Submits a request for the next batch of watch events to the replica. The implementation must pass the resulting
-    /// batch to <see cref="Answered"/>.
+    /// batch to <see cref="Responded"/>.
     /// </summary>
     protected abstract WatchTicket Submit(Watch next);
 
@@ -51,7 +51,7 @@ internal abstract class ServedWatch(Watch watch, long nowUs)
 
     protected abstract void Send(WatchPage page);
 
-    protected void Answered(WatchPage page)
+    protected void Responded(WatchPage page)
     {
         if (_isOver)
             return;

@@ -13,16 +13,16 @@ internal static class WatchPages
     /// Builds the next batch of events for a watch, or returns <see langword="null"/> if there is nothing to report.
     /// </summary>
     /// <param name="nowUs">The current log time.</param>
-    public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int bytesMax, long nowUs)
+    public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int maxBytes, long nowUs)
     {
         Watch watch = ticket.Watch;
         return watch.WatchCase switch
         {
-            Watch.WatchOneofCase.Config => Events(state, watch.Config, ticket.NextRevision, ticket.Changes, bytesMax),
+            Watch.WatchOneofCase.Config => Events(state, watch.Config, ticket.NextRevision, ticket.Changes, maxBytes),
             Watch.WatchOneofCase.Election => Leader(state, watch.Election),
             Watch.WatchOneofCase.Session => Notices(state, watch.Session),
-            Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, bytesMax),
-            Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), bytesMax),
+            Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, maxBytes),
+            Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), maxBytes),
             _ => throw new InvalidOperationException($"The unknown watch {watch.WatchCase} passed validation."),
         };
     }
@@ -39,13 +39,13 @@ internal static class WatchPages
     };
 
     private static WatchPage? Events(
-        CoordinationState state, WatchConfig watch, long fromRevision, IReadOnlyList<ConfigChange>? noted, int bytesMax)
+        CoordinationState state, WatchConfig watch, long fromRevision, IReadOnlyList<ConfigChange>? noted, int maxBytes)
     {
         if (fromRevision == 0)
             return new WatchPage { NextRevision = state.Revision + 1 };
         ConfigEventPage read = noted is null
-            ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, bytesMax, watch.WithPrevious)
-            : ConfigEventPage.Of(state.Config, noted, fromRevision, bytesMax, watch.WithPrevious);
+            ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, maxBytes, watch.WithPrevious)
+            : ConfigEventPage.Of(state.Config, noted, fromRevision, maxBytes, watch.WithPrevious);
         if (read.Error != ErrorCode.Ok)
         {
             return new WatchPage
@@ -79,7 +79,7 @@ internal static class WatchPages
 
     /// <summary>Builds the next batch of records for a watch on the audit log.</summary>
     /// <param name="from">The first record number, or 0 for the oldest retained record.</param>
-    private static WatchPage? Records(CoordinationState state, long from, int bytesMax)
+    private static WatchPage? Records(CoordinationState state, long from, int maxBytes)
     {
         AuditLog log = state.Audit;
         if (from > log.NextNumber)
@@ -95,7 +95,8 @@ internal static class WatchPages
             return new WatchPage
             {
                 Error = ErrorCode.Compacted,
-                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer retained. Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
+                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer retained. "
+                    + $"Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
             };
         }
         if (from == log.NextNumber)
@@ -106,7 +107,7 @@ internal static class WatchPages
         {
             AuditRecord record = AuditLog.Describe(entry, state.LogTimeUs);
             bytes += record.CalculateSize();
-            if (bytes > bytesMax && page.Audit.Count > 0)
+            if (bytes > maxBytes && page.Audit.Count > 0)
                 break;
             page.Audit.Add(record);
             page.NextAuditNumber = entry.Number + 1;

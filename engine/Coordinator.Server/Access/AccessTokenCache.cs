@@ -24,19 +24,19 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     public static readonly TimeSpan FoundFor = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan MissedFor = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// Determines which cached tokens stay valid while the Raft group is unavailable. A token stays valid if the group
     /// confirmed it at most this long before the group's last response.
     /// </summary>
     private static readonly TimeSpan StillGoodFor = TimeSpan.FromMinutes(1);
-    private const int RememberedMax = 10_000;
+    private const int MaxRemembered = 10_000;
     private const int SecretBytes = 32;
 
     private readonly ConcurrentDictionary<ByteString, Entry> _found = new();
     private readonly ConcurrentDictionary<ByteString, long> _missedAt = new();
-    private readonly WrongTokens _wrong = new(time);
+    private readonly InvalidTokenThrottle _wrong = new(time);
     private long _heardAt;
 
     public static string NewToken() => Prefix + Convert.ToBase64String(RandomNumberGenerator.GetBytes(SecretBytes))
@@ -57,7 +57,7 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     /// Checks whether the token of an authenticated caller is still valid. If the Raft group cannot verify the token
     /// right now, the token counts as valid.
     /// </summary>
-    public async Task<bool> IsStillGoodAsync(string token, CancellationToken abandoned) =>
+    public async Task<bool> IsStillValidAsync(string token, CancellationToken abandoned) =>
         await FindAsync(HashOf(token), stranger: null, abandoned) is { Token: not null } or { Error: not ErrorCode.Ok };
 
     /// <summary>Looks up an access token by its hash.</summary>
@@ -78,31 +78,31 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
 
     private async Task<(AccessTokenInfo? Token, ErrorCode Error)> LookUpAsync(ByteString hash, Entry? known, string? stranger)
     {
-        QueryAnswer answer = await AskAsync(hash, stranger);
+        QueryAnswer response = await AskAsync(hash, stranger);
         long now = time.GetTimestamp();
-        if (answer.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
+        if (response.Error is not (ErrorCode.Ok or ErrorCode.TokenNotFound or ErrorCode.InvalidRequest))
         {
             // Tokens cannot be revoked while the Raft group is unavailable. A token that was valid shortly before the
             // group stopped responding therefore stays valid.
             if (known is null || time.GetElapsedTime(known.ConfirmedAt, Interlocked.Read(ref _heardAt)) > StillGoodFor)
-                return (null, answer.Error);
+                return (null, response.Error);
             _found[hash] = known with { At = now };
             return (Unexpired(known.Token), ErrorCode.Ok);
         }
         Interlocked.Exchange(ref _heardAt, now);
-        if (answer.AccessTokens.Count == 0)
+        if (response.AccessTokens.Count == 0)
         {
             _found.TryRemove(hash, out _);
             Remember(_missedAt, hash, now);
             return (null, ErrorCode.Ok);
         }
-        Remember(_found, hash, new Entry(answer.AccessTokens[0], now, now));
-        return (Unexpired(answer.AccessTokens[0]), ErrorCode.Ok);
+        Remember(_found, hash, new Entry(response.AccessTokens[0], now, now));
+        return (Unexpired(response.AccessTokens[0]), ErrorCode.Ok);
     }
 
     private static void Remember<T>(ConcurrentDictionary<ByteString, T> remembered, ByteString hash, T what)
     {
-        if (remembered.Count >= RememberedMax)
+        if (remembered.Count >= MaxRemembered)
             remembered.Clear();
         remembered[hash] = what;
     }
@@ -121,12 +121,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
         bool isCurrent = tokens.IsCurrentHere;
         bool isOneOfMany = sender?.TryCount() == false;
         QueryAnswer? here = isCurrent || (isOneOfMany && tokens.HasReplica) ? await AskAsync(hash, serializable: true, CancellationToken.None) : null;
-        QueryAnswer answer = isCurrent && here is { Error: not ErrorCode.TokenNotFound } ? here
-            : isOneOfMany && here is not { AccessTokens.Count: > 0 } ? await sender!.AskInTurnAsync(AskQuorumAsync)
+        QueryAnswer response = isCurrent && here is { Error: not ErrorCode.TokenNotFound } ? here
+            : isOneOfMany && here is not { AccessTokens.Count: > 0 } ? await sender!.EnqueueLookupAsync(AskQuorumAsync)
             : await AskQuorumAsync();
-        if (!isOneOfMany && answer.AccessTokens.Count > 0)
+        if (!isOneOfMany && response.AccessTokens.Count > 0)
             sender?.TakeBack();
-        return answer;
+        return response;
 
         Task<QueryAnswer> AskQuorumAsync() =>
             isCurrent ? AskAsync(hash, serializable: false, CancellationToken.None) : AskElsewhereFirstAsync(hash);
@@ -138,12 +138,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     /// </summary>
     private async Task<QueryAnswer> AskElsewhereFirstAsync(ByteString hash)
     {
-        using var timeout = new CancellationTokenSource(Patience, time);
+        using var timeout = new CancellationTokenSource(WaitTimeout, time);
         try
         {
-            QueryAnswer answer = await AskAsync(hash, serializable: false, timeout.Token);
-            if (answer.Error is ErrorCode.Ok or ErrorCode.TokenNotFound)
-                return answer;
+            QueryAnswer response = await AskAsync(hash, serializable: false, timeout.Token);
+            if (response.Error is ErrorCode.Ok or ErrorCode.TokenNotFound)
+                return response;
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {

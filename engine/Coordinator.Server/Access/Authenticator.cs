@@ -11,12 +11,12 @@ namespace Coordinator.Server.Access;
 /// A caller with invalid credentials is rejected and is never treated as anonymous. Authorization happens later, where
 /// the command is applied or the query is served.
 /// </remarks>
-/// <param name="believesApplication">
+/// <param name="trustsApplication">
 /// Whether to trust the hosting application's authentication. If true, the Authorization header of a caller that the
 /// application has authenticated is ignored.
 /// </param>
 internal sealed class Authenticator(
-    HttpInterfaceOptions options, AccessTokenCache tokens, AccessRefusals refusals, TimeProvider time, bool believesApplication = false)
+    HttpInterfaceOptions options, AccessTokenCache tokens, AccessRejections rejections, TimeProvider time, bool trustsApplication = false)
 {
     private const string Scheme = "Bearer ";
 
@@ -31,7 +31,7 @@ internal sealed class Authenticator(
         (Caller? caller, ErrorCode error, string message) = await AuthenticateAsync(context);
         if (caller is null)
         {
-            refusals.Note(new Caller(new Identity { Address = Caller.AddressOf(context) }), "Authentication", error);
+            rejections.Note(new Caller(new Identity { Address = Caller.AddressOf(context) }), "Authentication", error);
             await Problems.WriteAsync(context, error, message);
             return;
         }
@@ -44,53 +44,53 @@ internal sealed class Authenticator(
 
     private async Task<(Caller? Caller, ErrorCode Error, string Message)> AuthenticateAsync(HttpContext context)
     {
-        if (believesApplication && Caller.Of(context) is { Identity.Name.Length: > 0 } known)
+        if (trustsApplication && Caller.Of(context) is { Identity.Name.Length: > 0 } known)
             return (known, ErrorCode.Ok, "");
         if (context.Request.Headers.Authorization is not { Count: > 0 } header)
         {
             Caller caller = Caller.Of(context);
-            return options.RequireAuthentication && caller.Identity.Name.Length == 0 && !IsForEverybody(context)
+            return options.RequireAuthentication && caller.Identity.Name.Length == 0 && !AllowsAnonymous(context)
                 ? (null, ErrorCode.Unauthenticated, "")
                 : (caller, ErrorCode.Ok, "");
         }
         if (header is not [{ } text] || !text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
-            return Refuse("The Authorization header contains no access token. Use the format \"Bearer TOKEN\".");
+            return Reject("The Authorization header contains no access token. Use the format \"Bearer TOKEN\".");
         return await FindAsync(text[Scheme.Length..].Trim(), Caller.AddressOf(context), context.RequestAborted);
     }
 
     private async Task<(Caller?, ErrorCode, string)> FindAsync(string token, string address, CancellationToken abandoned)
     {
-        if (IsOperators(token))
+        if (IsOperatorToken(token))
         {
             Identity known = new() { Name = "operator", Address = address, Operator = true };
-            return (new Caller(known, _ => Task.FromResult(IsOperators(token))), ErrorCode.Ok, "");
+            return (new Caller(known, _ => Task.FromResult(IsOperatorToken(token))), ErrorCode.Ok, "");
         }
         if (_jwt is not null && JwtReader.IsJwt(token))
             return await _jwt.ReadAsync(token, address, abandoned);
         if (!token.StartsWith(AccessTokenCache.Prefix, StringComparison.Ordinal))
-            return Refuse($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");
+            return Reject($"The credential is not a Coordinator access token. Access tokens begin with \"{AccessTokenCache.Prefix}\".");
         (AccessTokenInfo? found, ErrorCode error) = await tokens.FindAsync(token, address, abandoned);
         if (error != ErrorCode.Ok)
             return (null, error, "The access token cannot be verified right now. Try again later.");
         if (found is null)
-            return Refuse("The access token is invalid, has expired or was revoked.");
+            return Reject("The access token is invalid, has expired or was revoked.");
         Identity identity = new() { Name = found.Identity, Groups = { found.Groups }, Address = address };
-        return (new Caller(identity, cancelled => tokens.IsStillGoodAsync(token, cancelled)), ErrorCode.Ok, "");
+        return (new Caller(identity, cancelled => tokens.IsStillValidAsync(token, cancelled)), ErrorCode.Ok, "");
     }
 
     /// <summary>
     /// Returns whether the token is the operator token. The <c>OperatorToken</c> option is read on each call, because
     /// it can change while the silo runs.
     /// </summary>
-    private bool IsOperators(string token) => HasOperator
+    private bool IsOperatorToken(string token) => HasOperator
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(token), Encoding.UTF8.GetBytes(options.OperatorToken!.Trim()));
 
-    private static (Caller?, ErrorCode, string) Refuse(string message) => (null, ErrorCode.Unauthenticated, message);
+    private static (Caller?, ErrorCode, string) Reject(string message) => (null, ErrorCode.Unauthenticated, message);
 
     /// <summary>
     /// Returns whether the request needs no authentication. This applies to health checks and to the web console's
     /// page, which must load before it can prompt for a token.
     /// </summary>
-    private static bool IsForEverybody(HttpContext context) =>
+    private static bool AllowsAnonymous(HttpContext context) =>
         StatusResource.IsHealth(context) || ConsolePage.Serves(context);
 }

@@ -30,9 +30,9 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// <summary>The caller's network address, which is included in requests for the audit log.</summary>
     public string Address => identity.Address;
 
-    public bool IsForGood => isStillGood is null;
+    public bool NeverExpires => isStillGood is null;
 
-    public Task<bool> IsStillGoodAsync(CancellationToken abandoned) =>
+    public Task<bool> IsStillValidAsync(CancellationToken abandoned) =>
         isStillGood is null ? Task.FromResult(true) : isStillGood(abandoned);
 
     /// <summary>
@@ -40,7 +40,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// </summary>
     public async Task WhenOutdatedAsync(TimeProvider time, CancellationToken ended)
     {
-        if (IsForGood)
+        if (NeverExpires)
         {
             await Task.Delay(Timeout.InfiniteTimeSpan, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return;
@@ -49,7 +49,7 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
         {
             do
                 await Task.Delay(LookInterval, time, ended);
-            while (await IsStillGoodAsync(ended));
+            while (await IsStillValidAsync(ended));
         }
         catch (OperationCanceledException) when (ended.IsCancellationRequested)
         {

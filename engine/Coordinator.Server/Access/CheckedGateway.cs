@@ -25,7 +25,7 @@ namespace Coordinator.Server.Access;
 /// <param name="quota">The request rate limit, or null for no limit.</param>
 /// <param name="watches">The limit on open watches, or null for no limit.</param>
 internal sealed class CheckedGateway(
-    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRefusals? refusals = null, RequestQuota? quota = null,
+    IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, ILogger logger, AccessRejections? rejections = null, RequestQuota? quota = null,
     WatchQuota? watches = null)
 {
     private readonly SecretValues _secrets = SecretValues.Of(options, gateways);
@@ -63,7 +63,8 @@ internal sealed class CheckedGateway(
         command.Caller = AccessRules.RecordedName(caller.Identity);
         command.Identity = caller.Identity;
         return RequestMetrics.MeasureAsync(
-            RequestMetrics.Begin(), command.OperationCase, ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), answer => answer.Result.Error);
+            RequestMetrics.Begin(), command.OperationCase,
+            ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);
     }
 
     /// <inheritdoc cref="ExecuteAsync"/>
@@ -73,30 +74,31 @@ internal sealed class CheckedGateway(
     {
         query.Identity = caller.Identity;
         return RequestMetrics.MeasureAsync(
-            RequestMetrics.Begin(), query.QueryCase, QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), answer => answer.Error);
+            RequestMetrics.Begin(), query.QueryCase,
+            QueryCheckedAsync(requestedGroup, query, caller, showsSecrets, isCounted, abandoned), response => response.Error);
     }
 
     private Task<CommandAnswer> ExecuteCheckedAsync(
         int? requestedGroup, Command command, Caller caller, bool isCounted, CancellationToken abandoned) =>
         AskAsync(
             (CommandRules.CheckFromClient(command) ?? _secrets.Check(command)
-                ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } refusal
-                ? new GroupRoute(0, refusal)
+                ?? (isCounted ? quota?.Take(caller, command.OperationCase) : null)) is { } rejection
+                ? new GroupRoute(0, rejection)
                 : GroupRules.Route(command, requestedGroup, Groups),
             async group =>
             {
                 if (options.CheckedPrefixes.Count > 0
-                    && await CheckedSettings.FindRefusalAsync(this, group, options.CheckedPrefixes, command, caller, abandoned) is { } objection)
+                    && await CheckedSettings.FindRejectionAsync(this, group, options.CheckedPrefixes, command, caller, abandoned) is { } objection)
                 {
                     return objection;
                 }
-                CommandAnswer answer = await group.ExecuteAsync(_secrets.Protect(command), abandoned);
-                refusals?.Note(caller, command.OperationCase, answer.Result.Error);
-                if (answer.Result.Quota is { } quota)
-                    RequestMetrics.RefusedByQuota(QuotaJson.NameOf(quota.Kind));
-                if (answer.Result.Error == ErrorCode.PermissionDenied)
-                    return new CommandAnswer(answer) { Message = DenialText.Of(caller, command) };
-                return _secrets.Reveal(answer);
+                CommandAnswer response = await group.ExecuteAsync(_secrets.Protect(command), abandoned);
+                rejections?.Note(caller, command.OperationCase, response.Result.Error);
+                if (response.Result.Quota is { } quota)
+                    RequestMetrics.RejectedByQuota(QuotaJson.NameOf(quota.Kind));
+                if (response.Result.Error == ErrorCode.PermissionDenied)
+                    return new CommandAnswer(response) { Message = DenialText.Of(caller, command) };
+                return _secrets.Reveal(response);
             },
             (code, message) => new CommandAnswer { Result = new CommandResult { Error = code }, Message = message },
             e =>
@@ -111,19 +113,19 @@ internal sealed class CheckedGateway(
 
     private Task<QueryAnswer> QueryCheckedAsync(
         int? requestedGroup, Query query, Caller caller, bool showsSecrets, bool isCounted, CancellationToken abandoned) => AskAsync(
-        (QueryRules.Check(query) ?? (isCounted ? quota?.Take(caller) : null)) is { } refusal
-            ? new GroupRoute(0, refusal)
+        (QueryRules.Check(query) ?? (isCounted ? quota?.Take(caller) : null)) is { } rejection
+            ? new GroupRoute(0, rejection)
             : GroupRules.Route(query, requestedGroup, Groups),
         async group =>
         {
-            QueryAnswer answer = await group.QueryAsync(query, abandoned);
+            QueryAnswer response = await group.QueryAsync(query, abandoned);
             // An application routinely lists the settings rollouts of its parent prefixes, even if it has no permission
             // to read them. Such a denial is expected and is therefore not recorded.
             if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
-                refusals?.Note(caller, query.QueryCase, answer.Error);
-            if (answer.Error == ErrorCode.PermissionDenied)
-                return new QueryAnswer(answer) { Message = DenialText.Of(caller, query) };
-            return _secrets.Reveal(answer, showsSecrets);
+                rejections?.Note(caller, query.QueryCase, response.Error);
+            if (response.Error == ErrorCode.PermissionDenied)
+                return new QueryAnswer(response) { Message = DenialText.Of(caller, query) };
+            return _secrets.Reveal(response, showsSecrets);
         },
         (code, message) => new QueryAnswer { Error = code, Message = message },
         e =>
@@ -138,12 +140,12 @@ internal sealed class CheckedGateway(
             group, sessionId > 0 && GroupRules.Check(group, Groups) is null ? null : (ErrorCode.InvalidRequest, "")),
         async gateway =>
         {
-            KeepAliveAnswer answer = await gateway.KeepAliveAsync(
+            KeepAliveAnswer response = await gateway.KeepAliveAsync(
                 new SessionKeepAlive { SessionId = sessionId, Identity = caller.Identity }, abandoned);
             // Hide the existence of a session from every caller except its owner.
-            if (answer.Error == ErrorCode.PermissionDenied)
-                answer.Error = ErrorCode.SessionNotFound;
-            return answer;
+            if (response.Error == ErrorCode.PermissionDenied)
+                response.Error = ErrorCode.SessionNotFound;
+            return response;
         },
         (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code },
         e =>
@@ -167,7 +169,7 @@ internal sealed class CheckedGateway(
     /// <param name="next">
     /// The watch request, with the position at which to continue. This method does not modify it.
     /// </param>
-    public async IAsyncEnumerable<WatchPage> GoOnWatchingAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
+    public async IAsyncEnumerable<WatchPage> ResumeWatchAsync(int group, Watch next, Caller caller, [EnumeratorCancellation] CancellationToken abandoned)
     {
         bool isUnserved;
         do
@@ -191,8 +193,8 @@ internal sealed class CheckedGateway(
         int? requestedGroup, Watch watch, Caller caller, bool isNew, [EnumeratorCancellation] CancellationToken abandoned)
     {
         watch.Identity = caller.Identity;
-        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } refusal
-            ? new GroupRoute(0, refusal)
+        GroupRoute route = (WatchRules.Check(watch) ?? (isNew ? quota?.Take(caller) : null)) is { } rejection
+            ? new GroupRoute(0, rejection)
             : GroupRules.Route(watch, requestedGroup, Groups);
         IAsyncEnumerator<WatchPage>? pages = null;
         bool isCounted = false;
@@ -200,16 +202,16 @@ internal sealed class CheckedGateway(
         {
             if (isNew && route.Refusal is null && watches is not null && WatchQuota.IsCounted(watch))
             {
-                if (await AskForPageAsync(EnterAsync) is { } refused)
+                if (await AskForPageAsync(EnterAsync) is { } rejected)
                 {
-                    yield return refused;
+                    yield return rejected;
                     yield break;
                 }
                 isCounted = true;
             }
             while (await NextPageAsync() is { } page)
             {
-                refusals?.Note(caller, watch.WatchCase, page.Error);
+                rejections?.Note(caller, watch.WatchCase, page.Error);
                 yield return page.Error == ErrorCode.PermissionDenied
                     ? new WatchPage(page) { Message = DenialText.Of(caller, watch) }
                     : page;
@@ -229,7 +231,7 @@ internal sealed class CheckedGateway(
         {
             if (await watches!.EnterAsync(group, caller.Identity, abandoned) is not { } exceeded)
                 return null;
-            RequestMetrics.RefusedByQuota(QuotaJson.NameOf(exceeded.Kind));
+            RequestMetrics.RejectedByQuota(QuotaJson.NameOf(exceeded.Kind));
             return new WatchPage { Error = ErrorCode.QuotaExceeded, Message = QuotaRules.Describe(exceeded), Quota = exceeded };
         }
 
@@ -253,8 +255,8 @@ internal sealed class CheckedGateway(
 
     public Task<SavedGroup> SaveAsync(int group, Caller caller, CancellationToken abandoned) => AskAsync(
         new GroupRoute(group, GroupRules.Check(group, Groups)),
-        async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } refusal
-            ? new SavedGroup(Noted(caller, "Snapshot", refusal.Error), MessageOf(caller, refusal), null)
+        async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
+            ? new SavedGroup(PendingMark(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null)
             : await gateway.SaveAsync(group, abandoned),
         (code, message) => new SavedGroup(code, message, null),
         e =>
@@ -273,8 +275,8 @@ internal sealed class CheckedGateway(
         async group => (request.ReportInstance?.Prefix ?? request.FindInstances?.Prefix) is { } prefix
             ? await AskAboutInstancesAsync(group, request, prefix, caller, abandoned)
             : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
-                && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } refusal
-                    ? new ClusterAnswer { Error = Noted(caller, request.RequestCase.ToString(), refusal.Error), Message = MessageOf(caller, refusal) }
+                && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
+                    ? new ClusterAnswer { Error = PendingMark(caller, request.RequestCase.ToString(), rejection.Error), Message = MessageOf(caller, rejection) }
                     : await group.AdministerAsync(request, abandoned),
         (code, message) => new ClusterAnswer { Error = code, Message = message },
         e =>
@@ -299,44 +301,44 @@ internal sealed class CheckedGateway(
             Identity = caller.Identity,
             CheckAccess = new CheckAccess { Permission = Permission.Read, Kind = AccessKind.Config, Prefix = prefix },
         };
-        if (!caller.Identity.Operator && await group.QueryAsync(right, abandoned) is { Error: not ErrorCode.Ok } refusal)
+        if (!caller.Identity.Operator && await group.QueryAsync(right, abandoned) is { Error: not ErrorCode.Ok } rejection)
         {
             return new ClusterAnswer
             {
-                Error = Noted(caller, request.RequestCase.ToString(), refusal.Error),
-                Message = refusal.Error == ErrorCode.PermissionDenied ? DenialText.Of(caller, right) : refusal.Message,
+                Error = PendingMark(caller, request.RequestCase.ToString(), rejection.Error),
+                Message = rejection.Error == ErrorCode.PermissionDenied ? DenialText.Of(caller, right) : rejection.Message,
             };
         }
-        ClusterAnswer answer = await group.AdministerAsync(request, abandoned);
-        if (answer.Instances is { Failed.Count: > 0 } reports)
+        ClusterAnswer response = await group.AdministerAsync(request, abandoned);
+        if (response.Instances is { Failed.Count: > 0 } reports)
         {
             FailedRelease[] failed = [.. reports.Failed];
             reports.Failed.Clear();
             await FailedReleases.DropAsync(this, failed, logger, abandoned);
         }
-        return answer;
+        return response;
     }
 
     /// <summary>Returns the message for a failed authorization.</summary>
-    /// <param name="refusal">The result of a check for the administer permission.</param>
-    private static string MessageOf(Caller caller, QueryAnswer refusal) =>
-        refusal.Error == ErrorCode.PermissionDenied ? DenialText.OfAdministration(caller) : refusal.Message;
+    /// <param name="rejection">The result of a check for the administer permission.</param>
+    private static string MessageOf(Caller caller, QueryAnswer rejection) =>
+        rejection.Error == ErrorCode.PermissionDenied ? DenialText.OfAdministration(caller) : rejection.Message;
 
-    private ErrorCode Noted(Caller caller, string what, ErrorCode code)
+    private ErrorCode PendingMark(Caller caller, string what, ErrorCode code)
     {
-        refusals?.Note(caller, what, code);
+        rejections?.Note(caller, what, code);
         return code;
     }
 
     /// <summary>Runs a request against its group and converts rejections and exceptions to error responses.</summary>
-    /// <param name="refuse">Creates an error response.</param>
+    /// <param name="reject">Creates an error response.</param>
     /// <param name="explain">Logs an exception and returns the error to report to the client.</param>
-    private async Task<TAnswer> AskAsync<TAnswer>(
-        GroupRoute route, Func<GroupGateway, Task<TAnswer>> ask, Func<ErrorCode, string, TAnswer> refuse,
+    private async Task<TResponse> AskAsync<TResponse>(
+        GroupRoute route, Func<GroupGateway, Task<TResponse>> ask, Func<ErrorCode, string, TResponse> reject,
         Func<Exception, (ErrorCode Code, string Message)> explain, CancellationToken abandoned)
     {
-        if (route.Refusal is { } refusal)
-            return refuse(refusal.Code, refusal.Message);
+        if (route.Refusal is { } rejection)
+            return reject(rejection.Code, rejection.Message);
         try
         {
             return await ask(gateways[route.Group]);
@@ -344,7 +346,7 @@ internal sealed class CheckedGateway(
         catch (Exception e) when (!(e is OperationCanceledException && abandoned.IsCancellationRequested))
         {
             (ErrorCode code, string message) = explain(e);
-            return refuse(code, message);
+            return reject(code, message);
         }
     }
 }

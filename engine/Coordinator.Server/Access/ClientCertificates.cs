@@ -12,7 +12,7 @@ internal static class ClientCertificates
     private const string CommonName = "2.5.4.3";
     private const string OrganizationalUnit = "2.5.4.11";
 
-    private static readonly object Believed = new();
+    private static readonly object PresenceCacheDuration = new();
 
     /// <summary>
     /// Marks a connection's client certificate as trusted. Use it only after TLS validation with
@@ -20,7 +20,7 @@ internal static class ClientCertificates
     /// </summary>
     public static ConnectionDelegate Believe(ConnectionDelegate next) => connection =>
     {
-        connection.Items[Believed] = true;
+        connection.Items[PresenceCacheDuration] = true;
         return next(connection);
     };
 
@@ -28,7 +28,7 @@ internal static class ClientCertificates
     /// Returns the caller's client certificate, or null if the caller presented no trusted certificate.
     /// </summary>
     public static X509Certificate2? Of(HttpContext context) =>
-        context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(Believed) == true ? context.Connection.ClientCertificate : null;
+        context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(PresenceCacheDuration) == true ? context.Connection.ClientCertificate : null;
 
     /// <summary>
     /// Returns whether the client certificate is signed by the certificate authority and contains a valid identity

@@ -39,11 +39,13 @@ internal static partial class ClientInterfaceLog
     public static partial void ForbiddenOrigin(this ILogger logger, string method, string origin);
 
     [LoggerMessage(1112, LogLevel.Warning,
-        "Web pages from other sites can call this service through any browser that can reach it. Set AllowedHosts, and call UseCoordinatorGuards before you add the Coordinator interfaces")]
+        "Web pages from other sites can call this service through any browser that can reach it. "
+        + "Set AllowedHosts, and call UseCoordinatorGuards before you add the Coordinator interfaces")]
     public static partial void GuardsMissing(this ILogger logger);
 
     [LoggerMessage(1113, LogLevel.Warning,
-        "No operator token is configured, so any caller that can use this server can administer the cluster until an access policy is enabled. Set OperatorToken")]
+        "No operator token is configured, so any caller that can use this server can administer the cluster until an access policy is enabled. "
+        + "Set OperatorToken")]
     public static partial void OperatorMissing(this ILogger logger);
 
     [LoggerMessage(1120, LogLevel.Debug, "Connection {ConnectionId}: opened by \"{ClientName}\"")]
@@ -70,6 +72,7 @@ internal static partial class ClientInterfaceLog
     [LoggerMessage(1140, LogLevel.Warning, "Dropped rollout {Release} of the settings under \"{Prefix}\". {Reason}")]
     public static partial void ReleaseDropped(this ILogger logger, string release, string prefix, string reason);
 
-    [LoggerMessage(1141, LogLevel.Error, "Failed to drop settings rollout {Release} after an application instance reported that it cannot run with the new settings. {Problem}")]
+    [LoggerMessage(1141, LogLevel.Error,
+        "Failed to drop settings rollout {Release} after an application instance reported that it cannot run with the new settings. {Problem}")]
     public static partial void ReleaseNotDropped(this ILogger logger, string release, string problem);
 }

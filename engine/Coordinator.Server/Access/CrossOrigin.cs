@@ -42,7 +42,7 @@ internal sealed class CrossOrigin(AllowedOrigins origins)
         && context.Request.Headers.AccessControlRequestMethod.Count > 0
         && AllowedOriginOf(context.Request) is not null;
 
-    public static Task AnswerPreflightAsync(HttpContext context)
+    public static Task RespondToPreflightAsync(HttpContext context)
     {
         IHeaderDictionary headers = context.Response.Headers;
         headers.AccessControlAllowMethods = Methods;

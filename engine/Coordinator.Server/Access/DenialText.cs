@@ -19,7 +19,7 @@ internal static class DenialText
     /// Returns an additional sentence for a caller that lacks the administer permission, or an empty string. The
     /// sentence is the same whether or not an access policy is enabled.
     /// </summary>
-    private static string WhoElseMay(Caller caller, string right) =>
+    private static string OperatorHint(Caller caller, string right) =>
         right == Administer && caller.Identity.Admitted ? " While no policy is enabled, only the operator has this permission." : "";
 
     public static string Of(Caller caller, Command command) => Of(caller, command.OperationCase switch
@@ -85,7 +85,9 @@ internal static class DenialText
     private static string Of(Caller caller, string? right)
     {
         string who = caller.Identity.Name.Length == 0 ? "anonymous callers" : $"\"{caller.Identity.Name}\"";
-        return right is null ? $"The access policy does not allow {who} to perform this operation." : $"The access policy does not grant {who} {right}.{WhoElseMay(caller, right)}";
+        return right is null
+            ? $"The access policy does not allow {who} to perform this operation."
+            : $"The access policy does not grant {who} {right}.{OperatorHint(caller, right)}";
     }
 
     private static string Right(Permission permission) => $"the permission \"{AccessPolicyJson.NameOf(permission)}\"";

@@ -13,12 +13,12 @@ namespace Coordinator.Server.Access;
 /// </remarks>
 internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOrigins origins, ILogger logger)
 {
-    private const int LoggedCharactersMax = 100;
+    private const int MaxLoggedCharacters = 100;
 
     private readonly HashSet<string> _hosts =
         new(options.AllowedHosts.Select(host => AllowedCallers.ParseHost(host) ?? host), StringComparer.OrdinalIgnoreCase);
 
-    public RequestRefusal? Check(HttpContext context)
+    public RequestRejection? Check(HttpContext context)
     {
         HttpRequest request = context.Request;
         // Health checks are exempt from the host check. Load balancers often send no Host header or an arbitrary one,
@@ -27,13 +27,13 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
         {
             logger.ForbiddenHost(Printable(request.Host.Value ?? ""));
             // Use Host.Value, because HostString.ToString() throws for an invalid internationalized domain name.
-            return new RequestRefusal(ErrorCode.ForbiddenHost,
+            return new RequestRejection(ErrorCode.ForbiddenHost,
                 $"Host \"{request.Host.Value}\" is not allowed. Use the server's IP address, or add the name to AllowedHosts.");
         }
         if (request.Headers.Origin.Count == 0 || !ChangesState(context) || IsOwnOrigin(request))
             return null;
         logger.ForbiddenOrigin(request.Method, Printable(request.Headers.Origin.ToString()));
-        return new RequestRefusal(ErrorCode.ForbiddenOrigin,
+        return new RequestRejection(ErrorCode.ForbiddenOrigin,
             $"Origin \"{request.Headers.Origin}\" is not allowed to call this server. To allow it, add it to AllowedOrigins.");
     }
 
@@ -63,7 +63,7 @@ internal sealed class HostAndOriginGuard(HttpInterfaceOptions options, AllowedOr
 
     /// <summary>Makes an untrusted header safe to log by truncating it and replacing control characters.</summary>
     private static string Printable(string header) =>
-        string.Concat(header.Take(LoggedCharactersMax).Select(c => char.IsControl(c) ? '?' : c));
+        string.Concat(header.Take(MaxLoggedCharacters).Select(c => char.IsControl(c) ? '?' : c));
 
     private bool IsOwnOrigin(HttpRequest request) =>
         request.Headers.Origin is [{ } origin]

@@ -137,5 +137,5 @@ public sealed class HttpInterfaceOptions
     public TimeSpan StreamWriteTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>The maximum size of any HTTP request body, in bytes.</summary>
-    internal static int BodyBytesMax => Limits.RequestBytesMax;
+    internal static int MaxBodyBytes => Limits.RequestBytesMax;
 }

@@ -22,16 +22,16 @@ internal static class InterfaceServices
     public static ILogger LoggerOf(IApplicationBuilder app) =>
         app.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger("Coordinator.Silo.Http");
 
-    public static AccessRefusals RefusalsOf(IApplicationBuilder app) =>
-        app.ApplicationServices.GetRequiredService<AccessRefusals>();
+    public static AccessRejections RejectionsOf(IApplicationBuilder app) =>
+        app.ApplicationServices.GetRequiredService<AccessRejections>();
 
     /// <summary>Creates the gateway for remote clients, which enforces the request and watch quotas.</summary>
     public static CheckedGateway GatewayOf(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways) => new(
-        gateways, OptionsOf(app), LoggerOf(app), RefusalsOf(app), app.ApplicationServices.GetRequiredService<RequestQuota>(),
+        gateways, OptionsOf(app), LoggerOf(app), RejectionsOf(app), app.ApplicationServices.GetRequiredService<RequestQuota>(),
         app.ApplicationServices.GetRequiredService<WatchQuota>());
 
-    public static LastingRequests LastingRequestsOf(HttpContext context) =>
-        context.RequestServices.GetRequiredService<LastingRequests>();
+    public static LongRunningRequests LongRunningRequestsOf(HttpContext context) =>
+        context.RequestServices.GetRequiredService<LongRunningRequests>();
 
     /// <summary>Returns the caller of a request, as authenticated by the silo or the hosting application.</summary>
     public static Caller CallerOf(HttpContext context) => context.Features.Get<Caller>() ?? Caller.Of(context);

@@ -20,13 +20,13 @@ internal sealed class JwtReader
     /// How long callers wait for the identity provider's signing keys, measured from the start of the HTTP request that
     /// fetches the keys.
     /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The timeout of the HTTP request that fetches the signing keys. It is longer than <see cref="Patience"/>, because
-    /// a slow response is still useful for later callers.
+    /// The timeout of the HTTP request that fetches the signing keys. It is longer than <see cref="WaitTimeout"/>,
+    /// because a slow response is still useful for later callers.
     /// </summary>
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(15);
 
     private readonly Lock _lock = new();
     private readonly JsonWebTokenHandler _handler = new() { MapInboundClaims = false };
@@ -45,7 +45,7 @@ internal sealed class JwtReader
         Uri issuer = new(options.Issuer);
         _issuer = new ConfigurationManager<OpenIdConnectConfiguration>(
             $"{options.Issuer.TrimEnd('/')}/.well-known/openid-configuration", new OpenIdConnectConfigurationRetriever(),
-            new HttpDocumentRetriever(new HttpClient { Timeout = AnswerMax }) { RequireHttps = !issuer.IsLoopback });
+            new HttpDocumentRetriever(new HttpClient { Timeout = MaxResponse }) { RequireHttps = !issuer.IsLoopback });
     }
 
     /// <summary>
@@ -78,13 +78,13 @@ internal sealed class JwtReader
             // The provider may have rotated its keys. The library refreshes them at most every five minutes.
             if (read.Exception is SecurityTokenSignatureKeyNotFoundException)
                 _issuer?.RequestRefresh();
-            return Refuse($"The identity provider's token is invalid: {WhyNot(read.Exception)}");
+            return Reject($"The identity provider's token is invalid: {WhyNot(read.Exception)}");
         }
 
         var jwt = (JsonWebToken)read.SecurityToken;
         string name = jwt.TryGetClaim(_options.IdentityClaim, out System.Security.Claims.Claim? claim) ? claim.Value : "";
         if (!Caller.IsUsable(name))
-            return Refuse($"The identity provider's token has no valid \"{_options.IdentityClaim}\" claim to identify the caller.");
+            return Reject($"The identity provider's token has no valid \"{_options.IdentityClaim}\" claim to identify the caller.");
         Identity identity = new()
         {
             Name = name,
@@ -105,18 +105,18 @@ internal sealed class JwtReader
         TimeSpan left;
         lock (_lock)
         {
-            if (_asking is null || _asking.IsCompletedSuccessfully || (_asking.IsCompleted && _time.GetElapsedTime(_askedAt) > Patience))
+            if (_asking is null || _asking.IsCompletedSuccessfully || (_asking.IsCompleted && _time.GetElapsedTime(_askedAt) > WaitTimeout))
             {
                 _askedAt = _time.GetTimestamp();
                 _asking = issuer.GetConfigurationAsync(CancellationToken.None);
             }
             asking = _asking;
-            left = Patience - _time.GetElapsedTime(_askedAt);
+            left = WaitTimeout - _time.GetElapsedTime(_askedAt);
         }
         return await asking.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _time, abandoned);
     }
 
-    private static (Caller?, ErrorCode, string) Refuse(string message) => (null, ErrorCode.Unauthenticated, message);
+    private static (Caller?, ErrorCode, string) Reject(string message) => (null, ErrorCode.Unauthenticated, message);
 
     private TokenValidationParameters Expectations(ICollection<SecurityKey> keys) => new()
     {

@@ -22,7 +22,8 @@ internal sealed class RequestQuota : IDisposable
     {
         _perSecond = perSecond;
         if (perSecond > 0)
-            _limiter = PartitionedRateLimiter.Create<Caller, string>(caller => RateLimitPartition.GetTokenBucketLimiter(KeyOf(caller), _ => BucketOf(perSecond)));
+            _limiter = PartitionedRateLimiter.Create<Caller, string>(
+                caller => RateLimitPartition.GetTokenBucketLimiter(KeyOf(caller), _ => BucketOf(perSecond)));
     }
 
     /// <summary>Charges one request to the caller's quota.</summary>
@@ -37,7 +38,7 @@ internal sealed class RequestQuota : IDisposable
         using RateLimitLease lease = _limiter.AttemptAcquire(caller);
         if (lease.IsAcquired)
             return null;
-        RequestMetrics.RefusedByQuota("requests");
+        RequestMetrics.RejectedByQuota("requests");
         return (ErrorCode.Overloaded, $"{NameOf(caller)} has exceeded its quota of {_perSecond} requests per second on this server. Try again later.");
     }
 

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Access;
 /// </remarks>
 internal sealed class SecretKey
 {
-    public const int BytesMin = 32;
+    public const int MinBytes = 32;
     public const int Overhead = 4 + sizeof(uint) + NonceBytes + TagBytes;
 
     private const int NonceBytes = 12;

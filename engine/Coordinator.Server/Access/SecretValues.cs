@@ -70,20 +70,22 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     /// </summary>
     public (ErrorCode Code, string Message)? Check(Command command)
     {
-        if (command.Transaction?.Compares.FirstOrDefault(compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
+        if (command.Transaction?.Compares.FirstOrDefault(
+            compare => compare.TargetCase == Compare.TargetOneofCase.Value && IsSecret(compare.Key)) is { } compared)
             return (ErrorCode.InvalidRequest, $"The value of {compared.Key} is secret and cannot be compared. Compare its version instead.");
         if (Keys.Count == 0 && PutsOf(command).FirstOrDefault(MustEncrypt) is { } bare)
             return CheckWithoutKey(bare);
         if (PutsOf(command).FirstOrDefault(put => MustEncrypt(put) && put.Value.Length > Limits.ValueBytesMax - SecretKey.Overhead) is { } put)
-            return (ErrorCode.ValueTooLarge, $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
+            return (ErrorCode.ValueTooLarge,
+                $"The value is {put.Value.Length} bytes long, but the maximum for a secret value is {Limits.ValueBytesMax - SecretKey.Overhead} bytes.");
         return null;
     }
 
-    public CommandAnswer Reveal(CommandAnswer answer)
+    public CommandAnswer Reveal(CommandAnswer response)
     {
-        if (answer.Result?.Operations.Any(operation => IsEncrypted(operation.Entry)) != true)
-            return answer;
-        CommandAnswer revealed = answer.Clone();
+        if (response.Result?.Operations.Any(operation => IsEncrypted(operation.Entry)) != true)
+            return response;
+        CommandAnswer revealed = response.Clone();
         return RevealAll(revealed.Result.Operations.Select(operation => operation.Entry)) is { } unreadable
             ? new CommandAnswer { Result = new CommandResult { Error = ErrorCode.OutcomeUnknown }, Message = $"The command was applied. {unreadable.Message}" }
             : revealed;
@@ -93,14 +95,14 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     /// <param name="showsSecrets">
     /// False to leave the values of secret keys encrypted because no caller will see them.
     /// </param>
-    public QueryAnswer Reveal(QueryAnswer answer, bool showsSecrets = true)
+    public QueryAnswer Reveal(QueryAnswer response, bool showsSecrets = true)
     {
         bool IsShown(ConfigEntry entry) => showsSecrets || !IsSecret(entry);
-        if (!answer.Entries.Any(entry => IsShown(entry) && IsEncrypted(entry)))
-            return answer;
-        QueryAnswer revealed = answer.Clone();
+        if (!response.Entries.Any(entry => IsShown(entry) && IsEncrypted(entry)))
+            return response;
+        QueryAnswer revealed = response.Clone();
         return RevealAll(revealed.Entries.Where(IsShown)) is { } unreadable
-            ? new QueryAnswer { Position = answer.Position, Error = unreadable.Code, Message = unreadable.Message }
+            ? new QueryAnswer { Position = response.Position, Error = unreadable.Code, Message = unreadable.Message }
             : revealed;
     }
 
@@ -137,7 +139,8 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
     /// </summary>
     private (ErrorCode Code, string Message)? CheckWithoutKey(PutConfig put) => others() is [var other, ..]
         ? (ErrorCode.StorageUnavailable,
-            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. Configure it with the key file of server {other.Silo}.")
+            $"This server has no encryption key and would store the secret value of {put.Key} as plaintext. "
+            + $"Configure it with the key file of server {other.Silo}.")
         : SecretKey.IsEncrypted(put.Value.Span)
             ? (ErrorCode.InvalidRequest, $"The value of {put.Key} cannot be stored because it begins with the bytes that mark an encrypted value.")
             : null;

@@ -3,16 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Throttles access token lookups from one IP address. Up to <see cref="PerSecondMax"/> lookups per second run
+/// Throttles access token lookups from one IP address. Up to <see cref="MaxPerSecond"/> lookups per second run
 /// immediately. Further lookups are queued and run one at a time instead of being rejected, because another caller at
 /// the same address may have a valid token. This type is thread-safe.
 /// </summary>
 internal sealed class TokenSender(TimeProvider time)
 {
-    public const int PerSecondMax = 20;
+    public const int MaxPerSecond = 20;
 
     /// <summary>The maximum number of queued lookups. Further lookups are rejected.</summary>
-    public const int LineMax = 100;
+    public const int MaxLine = 100;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
@@ -33,7 +33,7 @@ internal sealed class TokenSender(TimeProvider time)
         {
             if (time.GetElapsedTime(_since) >= Second)
                 (_since, _count) = (time.GetTimestamp(), 0);
-            if (_count == PerSecondMax)
+            if (_count == MaxPerSecond)
                 return false;
             _count++;
             return true;
@@ -51,16 +51,16 @@ internal sealed class TokenSender(TimeProvider time)
     }
 
     /// <summary>Runs the lookup after all previously queued lookups have completed.</summary>
-    public async Task<QueryAnswer> AskInTurnAsync(Func<Task<QueryAnswer>> ask)
+    public async Task<QueryAnswer> EnqueueLookupAsync(Func<Task<QueryAnswer>> ask)
     {
-        TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        TaskCompletionSource responded = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task before;
         lock (_lock)
         {
-            if (_inLine == LineMax)
+            if (_inLine == MaxLine)
                 return new QueryAnswer { Error = ErrorCode.Overloaded };
             _inLine++;
-            (before, _last) = (_last, answered.Task);
+            (before, _last) = (_last, responded.Task);
         }
         try
         {
@@ -71,7 +71,7 @@ internal sealed class TokenSender(TimeProvider time)
         {
             lock (_lock)
                 _inLine--;
-            answered.SetResult();
+            responded.SetResult();
         }
     }
 }

@@ -20,7 +20,7 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     /// </summary>
     public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
 
-    private const int KnownMax = 10_000;
+    private const int MaxKnown = 10_000;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ConcurrentDictionary<string, (long? Limit, long At)> _limits = new(StringComparer.Ordinal);
@@ -64,14 +64,14 @@ internal sealed class WatchQuota(TimeProvider? time = null)
         bool isKnown = _limits.TryGetValue(key, out (long? Limit, long At) known);
         if (isKnown && _time.GetElapsedTime(known.At) < KnownFor)
             return known.Limit;
-        QueryAnswer answer = await group.QueryAsync(
+        QueryAnswer response = await group.QueryAsync(
             new Query { Serializable = true, Identity = who, ListQuotas = new ListQuotas { Own = true } }, abandoned);
-        if (answer.Error != ErrorCode.Ok)
+        if (response.Error != ErrorCode.Ok)
             return known.Limit;
-        QuotaAmount? watches = answer.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
+        QuotaAmount? watches = response.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
             .FirstOrDefault(amount => amount is { Kind: QuotaKind.Watches, HasLimit: true });
-        long? limit = answer.QuotasEnforced ? watches?.Limit : null;
-        if (_limits.Count >= KnownMax)
+        long? limit = response.QuotasEnforced ? watches?.Limit : null;
+        if (_limits.Count >= MaxKnown)
             _limits.Clear();
         _limits[key] = (limit, _time.GetTimestamp());
         return limit;

@@ -52,13 +52,15 @@ internal sealed class OrleansHost : SiloHost
     public IServiceProvider Services => _host.Services;
 
     /// <summary>Completes with the cluster id when it is known.</summary>
-    public Task<Guid> Founded => _groups.Founded;
+    public Task<Guid> Bootstrapped => _groups.Founded;
 
     public override bool IsReady => _groups.IsReady;
 
     public override Task Failed { get; }
 
-    /// <summary>The automatic keys that this host disposes after its silo has stopped, or null if it owns none.</summary>
+    /// <summary>
+    /// The automatic keys that this host disposes after its silo has stopped, or null if it owns none.
+    /// </summary>
     public InstanceKeys? Keys { get; set; }
 
     public override void RenewSecretKeys(IReadOnlyList<ReadOnlyMemory<byte>> keys)
@@ -86,7 +88,9 @@ internal sealed class OrleansHost : SiloHost
     /// <param name="orleans">Must have an <see cref="OrleansHostOptions.Address"/>.</param>
     /// <param name="url">The URL at which clients reach this silo, or null to advertise none.</param>
     /// <param name="restore">The snapshot to restore into a new cluster, or null to create an empty cluster.</param>
-    /// <param name="serve">Called now, and again whenever <see cref="SiloHost.Configure"/> has more endpoints to add.</param>
+    /// <param name="serve">
+    /// Called now, and again whenever <see cref="SiloHost.Configure"/> has more endpoints to add.
+    /// </param>
     /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
     public static async Task<OrleansHost> StartAsync(
         string connectionString, ServerOptions options, OrleansHostOptions orleans, Uri? url, ClusterRestore? restore,
@@ -116,7 +120,7 @@ internal sealed class OrleansHost : SiloHost
                 throw NotStarted(e, connectionString, $"{address}:{ports.Silo}, gateway port {ports.Gateway}");
             }
             serve(host);
-            host._following = host.FollowFoundingAsync(serve, connectionString);
+            host._following = host.FollowBootstrapAsync(serve, connectionString);
             return host;
         }
     }
@@ -134,7 +138,7 @@ internal sealed class OrleansHost : SiloHost
         host.Services.GetRequiredService<global::Orleans.Runtime.Silo>();
     }
 
-    public override void Tell(SiloReport report) => _groups.Names.Report = report;
+    public override void Notify(SiloReport report) => _groups.Names.Report = report;
 
     public override async ValueTask DisposeAsync()
     {
@@ -259,15 +263,15 @@ internal sealed class OrleansHost : SiloHost
                 Groups = options.Groups,
                 Peers = options.Peers,
                 Replica = options.Replica,
-                TrustStorage = options.Witness.TrustStorage,
-                WitnessFolder = options.Witness.Folder,
+                TrustStorage = options.DurabilityMarker.TrustStorage,
+                WitnessFolder = options.DurabilityMarker.Folder,
                 Restore = restore,
             });
         });
         return builder.Build();
     }
 
-    private async Task FollowFoundingAsync(Action<SiloHost> serve, string connectionString)
+    private async Task FollowBootstrapAsync(Action<SiloHost> serve, string connectionString)
     {
         try
         {

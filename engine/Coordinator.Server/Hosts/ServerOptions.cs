@@ -4,13 +4,15 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Hosts;
 
-/// <summary>The options that every host applies to its peers. The defaults equal those of the server executable.</summary>
+/// <summary>
+/// The options that every host applies to its peers. The defaults equal those of the server executable.
+/// </summary>
 internal sealed record ServerOptions
 {
     /// <summary>The absolute path of the folder that this process has locked.</summary>
     public required string DataFolder { get; init; }
 
-    public required WitnessOptions Witness { get; init; }
+    public required WitnessOptions DurabilityMarker { get; init; }
 
     /// <summary>Only the options for secret and checked settings are used.</summary>
     public required HttpInterfaceOptions Interfaces { get; init; }

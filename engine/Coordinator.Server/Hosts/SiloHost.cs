@@ -16,7 +16,7 @@ namespace Coordinator.Server.Hosts;
 /// </summary>
 internal abstract class SiloHost : IAsyncDisposable
 {
-    private static readonly TimeSpan QueryPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Whether the silo can currently serve a linearizable request.</summary>
     public abstract bool IsReady { get; }
@@ -31,7 +31,7 @@ internal abstract class SiloHost : IAsyncDisposable
     protected abstract Welcome? Welcome { get; }
 
     /// <summary>Whether the cluster id is known. WebSocket clients are served only when this is true.</summary>
-    internal bool IsFounded => Welcome is not null;
+    internal bool IsBootstrapped => Welcome is not null;
 
     /// <summary>The cluster id, which is available once the silo is ready.</summary>
     internal Guid ClusterId => Guid.Parse(Welcome!.ClusterId);
@@ -58,7 +58,7 @@ internal abstract class SiloHost : IAsyncDisposable
 
     /// <summary>Publishes this silo's status report to the other silos, if there are any.</summary>
     /// <param name="report">The report, which must not be modified afterward.</param>
-    public virtual void Tell(SiloReport report)
+    public virtual void Notify(SiloReport report)
     {
     }
 
@@ -79,10 +79,10 @@ internal abstract class SiloHost : IAsyncDisposable
     /// Returns whether every authenticated caller is allowed to administer the cluster, or null if that cannot be
     /// determined now.
     /// </summary>
-    public async Task<bool?> MayAllAdministerAsync(CancellationToken stopping)
+    public async Task<bool?> CanEveryoneAdministerAsync(CancellationToken stopping)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        patience.CancelAfter(QueryPatience);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        timeout.CancelAfter(QueryTimeout);
         Query query = new()
         {
             Serializable = true,
@@ -91,7 +91,7 @@ internal abstract class SiloHost : IAsyncDisposable
         };
         try
         {
-            return (await Gateways[0].QueryAsync(query, patience.Token)).Error switch
+            return (await Gateways[0].QueryAsync(query, timeout.Token)).Error switch
             {
                 ErrorCode.Ok => true,
                 ErrorCode.Unauthenticated or ErrorCode.PermissionDenied => false,
@@ -167,7 +167,8 @@ internal abstract class SiloHost : IAsyncDisposable
                 NpgsqlConnectionStringBuilder parts = new(connectionString);
                 return new StartupException(
                     ExitCode.NoPostgres,
-                    $"Cannot use database {parts.Database} on the PostgreSQL server at {parts.Host}:{parts.Port}: {e.Message} Start PostgreSQL, or correct ConnectionStrings__Coordinator.",
+                    $"Cannot use database {parts.Database} on the PostgreSQL server at {parts.Host}:{parts.Port}: "
+                    + $"{e.Message} Start PostgreSQL, or correct ConnectionStrings__Coordinator.",
                     e);
             default:
                 return null;

@@ -49,10 +49,10 @@ public static class CoordinatorHttp
     /// </summary>
     internal static OptionsBuilder<HttpInterfaceOptions> AddInterfaceServices(this IServiceCollection services)
     {
-        services.AddSingleton<AccessRefusals>();
+        services.AddSingleton<AccessRejections>();
         services.AddSingleton(provider => new WatchQuota(provider.GetService<TimeProvider>()));
         services.AddSingleton(provider => new RequestQuota(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.RequestsPerSecondMax));
-        services.AddSingleton(provider => new LastingRequests(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
+        services.AddSingleton(provider => new LongRunningRequests(provider.GetRequiredService<IOptions<HttpInterfaceOptions>>().Value.ConnectionsMax));
         return services.AddOptions<HttpInterfaceOptions>();
     }
 
@@ -76,8 +76,8 @@ public static class CoordinatorHttp
         app.Use(next => context =>
         {
             crossOrigin.AddHeaders(context);
-            return guard.Check(context) is { } refusal ? Problems.WriteAsync(context, refusal)
-                : crossOrigin.IsPreflight(context) ? CrossOrigin.AnswerPreflightAsync(context)
+            return guard.Check(context) is { } rejection ? Problems.WriteAsync(context, rejection)
+                : crossOrigin.IsPreflight(context) ? CrossOrigin.RespondToPreflightAsync(context)
                 : next(context);
         });
     }
@@ -96,7 +96,7 @@ public static class CoordinatorHttp
     {
         ArgumentNullException.ThrowIfNull(app);
         ArgumentNullException.ThrowIfNull(gateways);
-        Authenticate(app, gateways, believesApplication: false);
+        Authenticate(app, gateways, trustsApplication: false);
     }
 
     /// <summary>
@@ -109,22 +109,22 @@ public static class CoordinatorHttp
     /// <see cref="UseCoordinatorGuards"/> was not called, this method only logs a warning, because the allowed host
     /// names may not be configured.
     /// </remarks>
-    internal static void AddWhatIsMissing(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
+    internal static void EnsureRequiredMiddleware(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         if (app.Properties.TryAdd(nameof(HostAndOriginGuard), true))
             InterfaceServices.LoggerOf(app).GuardsMissing();
         if (InterfaceServices.OptionsOf(app).RequireAuthentication && !app.Properties.ContainsKey(nameof(Authenticator)))
-            Authenticate(app, gateways, believesApplication: true);
+            Authenticate(app, gateways, trustsApplication: true);
     }
 
-    private static void Authenticate(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, bool believesApplication)
+    private static void Authenticate(IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways, bool trustsApplication)
     {
         TimeProvider time = InterfaceServices.TimeOf(app);
         HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
         if (options.RequireAuthentication && string.IsNullOrWhiteSpace(options.OperatorToken))
             InterfaceServices.LoggerOf(app).OperatorMissing();
         Authenticator authenticator = new(
-            options, new AccessTokenCache(gateways[0], time), InterfaceServices.RefusalsOf(app), time, believesApplication);
+            options, new AccessTokenCache(gateways[0], time), InterfaceServices.RejectionsOf(app), time, trustsApplication);
         app.Use(next => context => authenticator.InvokeAsync(context, next));
         app.Properties[nameof(Authenticator)] = true;
     }
@@ -133,7 +133,7 @@ public static class CoordinatorHttp
     /// Adds terminal middleware that reports that the silo is starting. It is used until the groups are available.
     /// </summary>
     internal static void MapStarting(this IApplicationBuilder app) => app.Run(
-        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingAnswer.WriteAsync(context));
+        context => ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : StartingResponse.WriteAsync(context));
 
     /// <summary>
     /// Adds the HTTP interface as the terminal middleware of the pipeline or of a branch. The web console is served at
@@ -153,21 +153,21 @@ public static class CoordinatorHttp
     public static void MapCoordinatorHttp(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {
         ArgumentNullException.ThrowIfNull(app);
-        AddWhatIsMissing(app, gateways);
+        EnsureRequiredMiddleware(app, gateways);
         HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
         ILogger logger = InterfaceServices.LoggerOf(app);
-        AccessRefusals refusals = InterfaceServices.RefusalsOf(app);
+        AccessRejections rejections = InterfaceServices.RejectionsOf(app);
         CheckedGateway checkedGateway = InterfaceServices.GatewayOf(app, gateways);
         EventStreams streams = new(checkedGateway, options, InterfaceServices.TimeOf(app), logger, InterfaceServices.StoppingOf(app));
         SnapshotSender snapshots = new(options, InterfaceServices.TimeOf(app), logger);
-        HttpRouter router = new(checkedGateway, options, streams, snapshots, refusals);
+        HttpRouter router = new(checkedGateway, options, streams, snapshots, rejections);
         // ASP.NET Core routing is not used, because the router parses the raw request target.
         app.Run(context =>
         {
             // Set the body size limit for this request only, because the hosting application may accept larger bodies
             // on its other routes.
             if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
-                body.MaxRequestBodySize = HttpInterfaceOptions.BodyBytesMax;
+                body.MaxRequestBodySize = HttpInterfaceOptions.MaxBodyBytes;
             return ConsolePage.Serves(context) ? ConsolePage.ServeAsync(context) : router.RouteAsync(context);
         });
     }

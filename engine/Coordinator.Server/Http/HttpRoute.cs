@@ -69,7 +69,7 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
     private static bool IsParameter(string part) => part.StartsWith('{');
 
     public static RouteHandler WithName(Func<HttpContext, RequestTarget, string, Task> next) =>
-        (context, target, parameter) => RequestTarget.ReadName(parameter, out string name) is { } refusal
-            ? Problems.WriteAsync(context, refusal)
+        (context, target, parameter) => RequestTarget.ReadName(parameter, out string name) is { } rejection
+            ? Problems.WriteAsync(context, rejection)
             : next(context, target, name);
 }

@@ -7,7 +7,7 @@ namespace Coordinator.Server.Http;
 
 /// <summary>Routes a request by matching the segments of its raw URL path, before they are percent-decoded.</summary>
 internal sealed class HttpRouter(
-    CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRefusals refusals)
+    CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams, SnapshotSender snapshots, AccessRejections rejections)
 {
     /// <summary>All routes except /v1/connect. The first match handles the request.</summary>
     public IReadOnlyList<HttpRoute> Routes { get; } =
@@ -27,7 +27,7 @@ internal sealed class HttpRouter(
         .. new ReleaseResource(gateway, options).Routes,
         .. new AccessResource(gateway).Routes,
         .. new AccessTokenResource(gateway, options).Routes,
-        .. new AuditResource(gateway, refusals, streams).Routes,
+        .. new AuditResource(gateway, rejections, streams).Routes,
         .. new GroupResource(gateway, options).Routes,
         .. new SnapshotResource(gateway, snapshots).Routes,
         .. new StatusResource(gateway).Routes,
@@ -50,10 +50,10 @@ internal sealed class HttpRouter(
             }
             others.Add(route);
         }
-        return RefuseAsync(context, others);
+        return RejectAsync(context, others);
     }
 
-    private Task RefuseAsync(HttpContext context, List<HttpRoute> others)
+    private Task RejectAsync(HttpContext context, List<HttpRoute> others)
     {
         if (others.Count == 0)
         {

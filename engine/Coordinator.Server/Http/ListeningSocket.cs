@@ -15,7 +15,7 @@ internal static class ListeningSocket
     /// <summary>The idle time after which TCP keep-alive probes begin.</summary>
     private const int SilenceSeconds = 10;
     private const int ProbeSeconds = 5;
-    private const int ProbesMax = 3;
+    private const int MaxProbes = 3;
 
     // The value of the Linux option TCP_USER_TIMEOUT, for which .NET has no constant. TCP sends no keep-alive probes
     // while sent data is unacknowledged, which is common for an event stream. Without this option, Linux would
@@ -36,10 +36,10 @@ internal static class ListeningSocket
         {
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, SilenceSeconds);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, ProbeSeconds);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, ProbesMax);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, MaxProbes);
             if (OperatingSystem.IsLinux())
             {
-                int milliseconds = (SilenceSeconds + ProbeSeconds * ProbesMax) * 1000;
+                int milliseconds = (SilenceSeconds + ProbeSeconds * MaxProbes) * 1000;
                 socket.SetRawSocketOption((int)SocketOptionLevel.Tcp, LinuxUserTimeout, BitConverter.GetBytes(milliseconds));
             }
         }

@@ -53,7 +53,8 @@ internal static class InstanceAddress
                 await way.ConnectAsync(address, port, cancellationToken);
                 return ((IPEndPoint)way.LocalEndPoint!).Address;
             }
-            catch (SocketException e) when (e.SocketErrorCode is SocketError.NetworkUnreachable or SocketError.HostUnreachable or SocketError.AddressNotAvailable)
+            catch (SocketException e)
+                when (e.SocketErrorCode is SocketError.NetworkUnreachable or SocketError.HostUnreachable or SocketError.AddressNotAvailable)
             {
                 // There is no route, for example to an IPv6 address without an IPv6 network. Try the next address.
             }

@@ -15,7 +15,7 @@ namespace Coordinator.Server.Instances;
 internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
 {
     private const int MessageSeconds = 10;
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Creates an <see cref="InstanceDatabase"/> from the connection string or data source in the options.
@@ -34,11 +34,14 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// </summary>
     public Exception Explain(Exception fault) => fault switch
     {
-        PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } refused => new DatabaseRefusedException(
-            $"{refused.MessageText}. Coordinator creates two schemas in the application's database at the first start. Ask a database administrator to run: {Schemas()}", fault),
-        PostgresException { SqlState: PostgresErrorCodes.ProtocolViolation } refused when refused.MessageText.Contains("startup parameter", StringComparison.Ordinal) =>
+        PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } rejected => new DatabaseRefusedException(
+            $"{rejected.MessageText}. Coordinator creates two schemas in the application's database at the first start. "
+            + $"Ask a database administrator to run: {Schemas()}", fault),
+        PostgresException { SqlState: PostgresErrorCodes.ProtocolViolation } rejected
+            when rejected.MessageText.Contains("startup parameter", StringComparison.Ordinal) =>
             new DatabaseRefusedException(
-                $"The connection goes through a pooler such as PgBouncer. Connect directly to PostgreSQL instead. The pooler reported: {refused.MessageText}.", fault),
+                $"The connection goes through a pooler such as PgBouncer. Connect directly to PostgreSQL instead. The pooler reported: {rejected.MessageText}.",
+                fault),
         _ => fault,
     };
 
@@ -51,7 +54,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     public async Task<string?> FindFaultAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(AnswerMax);
+        limit.CancelAfter(MaxResponse);
         try
         {
             await using NpgsqlDataSource tables = OpenTables();
@@ -60,7 +63,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            return limit.IsCancellationRequested ? $"The database did not respond within {AnswerMax.TotalSeconds} s" : e.Message;
+            return limit.IsCancellationRequested ? $"The database did not respond within {MaxResponse.TotalSeconds} s" : e.Message;
         }
     }
 
@@ -90,7 +93,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.InsufficientPrivilege or PostgresErrorCodes.InvalidCatalogName)
         {
             throw new DatabaseRefusedException(
-                $"The database {name} does not exist, and the application's user is not allowed to create it. Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
+                $"The database {name} does not exist, and the application's user is not allowed to create it. "
+                + $"Ask a database administrator to run: CREATE DATABASE {name} OWNER {new NpgsqlCommandBuilder().QuoteIdentifier(server.Username ?? "")}", e);
         }
     }
 
@@ -123,7 +127,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// </summary>
     public NpgsqlDataSource OpenMessages()
     {
-        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(new PeerDatabaseOptions { ConnectionString = ConnectionString, DataSource = DataSource }))
+        NpgsqlConnectionStringBuilder messages =
+            new(ConnectionSettings.Build(new PeerDatabaseOptions { ConnectionString = ConnectionString, DataSource = DataSource }))
         {
             SearchPath = OrleansTables.Schema,
             Pooling = false,

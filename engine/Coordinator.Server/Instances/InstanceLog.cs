@@ -14,7 +14,9 @@ internal static partial class InstanceLog
     public static partial void IsNotReady(ILogger log, TimeSpan time);
 
     [LoggerMessage(4503, LogLevel.Warning,
-        "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/in-application.md)")]
+        "This instance ({Own}) has been unable to reach the running instance at {Address} for a minute, and locks and settings may be unavailable here. "
+        + "Allow TCP connections from here to its port {Port}, or set its Address and Port options in AddCoordinator. "
+        + "If instances cannot connect to each other, set the Connections option to ThroughDatabase in all of them (see docs/in-application.md)")]
     public static partial void DoesNotReach(ILogger log, string own, string address, int port);
 
     [LoggerMessage(4501, LogLevel.Warning, "Locks and settings are unavailable in this instance. It keeps trying to join the cluster. Reason: {Why}")]

@@ -30,7 +30,7 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
     /// How long an instance must be unreachable before it is reported. The time is long enough that an instance that is
     /// only starting, stopping or busy is not reported.
     /// </summary>
-    private static readonly TimeSpan MissedMin = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MinMissed = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<(IPEndPoint, int)> _reached = [];
     private Dictionary<(IPEndPoint, int), (long Since, DateTime AliveAt)> _missed = [];
@@ -69,7 +69,7 @@ internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<boo
             bool hasLived = before.TryGetValue(key, out (long Since, DateTime AliveAt) missed) && missed.AliveAt != one.AliveAt;
             long since = hasLived ? missed.Since : time.GetTimestamp();
             _missed[key] = (since, one.AliveAt);
-            if (time.GetElapsedTime(since) >= MissedMin)
+            if (time.GetElapsedTime(since) >= MinMissed)
                 unreached = one.Place;
         }
         return unreached;

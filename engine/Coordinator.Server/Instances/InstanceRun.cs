@@ -14,9 +14,9 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>The host that currently serves the application.</summary>
-/// <param name="Founded">Completes with the cluster id when it is known.</param>
+/// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
 /// <param name="Ending">Canceled before the host stops.</param>
-internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, CancellationToken Ending);
+internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, CancellationToken Ending);
 
 /// <summary>
 /// Runs an application instance's silo in the cluster's current connection mode. The instances either connect directly
@@ -57,18 +57,18 @@ internal sealed class InstanceRun(
         using DataFolder held = folder;
         await using InstanceKeys keys = await OpenKeysAsync(database);
         await using NpgsqlDataSource tables = OrleansTables.Source(database.ConnectionString, database.DataSource);
-        using QuietLoggers quiet = new(loggers, tellsOfTrust: !isForDevelopment);
+        using QuietLoggers quiet = new(loggers, logsTrustReminder: !isForDevelopment);
         ServerOptions silo = ServerOptionsFor(folder, shared);
         Task direct = Task.CompletedTask;
         try
         {
-            Keeper? keeper = await FindKeeperAsync(tables);
-            if (keeper is null)
+            PrimaryInstance? primary = await FindPrimaryAsync(tables);
+            if (primary is null)
             {
                 direct = await RunDirectlyAsync(database, keys, tables, silo, quiet);
-                keeper = await FindKeeperAsync(tables);
+                primary = await FindPrimaryAsync(tables);
             }
-            if (keeper is not null)
+            if (primary is not null)
                 await RunThroughDatabaseAsync(database, silo, quiet);
         }
         finally
@@ -100,13 +100,15 @@ internal sealed class InstanceRun(
     /// that an instance that starts later can change the mode.
     /// </summary>
     /// <returns>The row, or null if instances connect directly.</returns>
-    private async Task<Keeper?> FindKeeperAsync(NpgsqlDataSource tables)
+    private async Task<PrimaryInstance?> FindPrimaryAsync(NpgsqlDataSource tables)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
         if (!_hasChosen)
-            await (options.Connections == InstanceConnections.ThroughDatabase ? Keeper.BeginAsync(connection, stopping) : Keeper.EndAsync(connection, stopping));
+            await (options.Connections == InstanceConnections.ThroughDatabase
+                ? PrimaryInstance.BeginAsync(connection, stopping)
+                : PrimaryInstance.EndAsync(connection, stopping));
         _hasChosen = true;
-        return await Keeper.ReadAsync(connection, stopping);
+        return await PrimaryInstance.ReadAsync(connection, stopping);
     }
 
     private async Task RunThroughDatabaseAsync(InstanceDatabase database, ServerOptions silo, ILoggerFactory quiet)
@@ -114,7 +116,7 @@ internal sealed class InstanceRun(
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         await using DatabaseHost host = new(database, silo, _log, quiet);
         InstanceLog.TakesPartThroughDatabase(_log);
-        await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+        await serve(new RunningHost(host, host.Bootstrapped, ending.Token), ending);
     }
 
     /// <summary>Runs the silo with direct connections between instances.</summary>
@@ -148,7 +150,7 @@ internal sealed class InstanceRun(
             host = await OrleansHost.StartAsync(
                 database.ConnectionString, silo, orleans, url: null, restore: null, _ => { }, quiet, ending.Token);
             InstanceLog.TakesPart(_log, address.ToString());
-            await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+            await serve(new RunningHost(host, host.Bootstrapped, ending.Token), ending);
         }
         catch (Exception) when (changed.IsCancellationRequested && !stopping.IsCancellationRequested)
         {
@@ -182,8 +184,8 @@ internal sealed class InstanceRun(
             try
             {
                 await using NpgsqlConnection connection = await tables.OpenConnectionAsync(ending.Token);
-                InstanceReach reach = new(keys.AnswersAsync, TimeProvider.System);
-                await Keeper.AppearsAsync(
+                InstanceReach reach = new(keys.IsRespondingAsync, TimeProvider.System);
+                await PrimaryInstance.AppearsAsync(
                     connection,
                     async () =>
                     {
@@ -194,7 +196,7 @@ internal sealed class InstanceRun(
                 await changed.CancelAsync();
                 await ending.CancelAsync();
             }
-            catch (Exception e) when (IsPassing(e))
+            catch (Exception e) when (IsTransient(e))
             {
                 await Task.Delay(FaultPause, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -212,7 +214,7 @@ internal sealed class InstanceRun(
             _hasWarned = true;
             InstanceLog.DoesNotReach(_log, own.ToString(), unreached.Address.ToString(), unreached.Port);
         }
-        catch (Exception e) when (IsPassing(e))
+        catch (Exception e) when (IsTransient(e))
         {
             // Ignore the database failure, because InstanceOutages logs it.
         }
@@ -222,12 +224,12 @@ internal sealed class InstanceRun(
     /// Returns whether the exception is a transient database failure. This includes InvalidOperationException, which
     /// Npgsql throws for a connection that broke between two commands.
     /// </summary>
-    private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
+    private static bool IsTransient(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
 
     private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()
     {
         DataFolder = folder.Path,
-        Witness = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
+        DurabilityMarker = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
         // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
         // tolerating any additional failure.
         Peers = 1,
@@ -256,7 +258,8 @@ internal sealed class InstanceRun(
         try
         {
             Directory.CreateDirectory(folder);
-            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"), FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
+            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"),
+                FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
             return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

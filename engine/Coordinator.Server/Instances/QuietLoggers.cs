@@ -12,11 +12,11 @@ namespace Coordinator.Server.Instances;
 /// it separately.
 /// </remarks>
 /// <param name="application">The application's logger factory.</param>
-/// <param name="tellsOfTrust">
+/// <param name="logsTrustReminder">
 /// Whether to log the warning that <c>TrustStorage</c> is enabled. It is omitted in development, where the option is
 /// enabled automatically.
 /// </param>
-internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust) : ILoggerFactory
+internal sealed class QuietLoggers(ILoggerFactory application, bool logsTrustReminder) : ILoggerFactory
 {
     private const int StorageTrusted = 3046;
 
@@ -24,10 +24,10 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust
     /// The event ids of log messages that are repeated on every retry during a database outage. They are lowered to
     /// debug level, because the instance logs each outage once.
     /// </summary>
-    private static readonly FrozenSet<int> OfOutages = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
+    private static readonly FrozenSet<int> OutageEventIds = FrozenSet.Create(2005, 2008, 2009, 2011, 3003, 3118, 3126);
 
     public ILogger CreateLogger(string categoryName) => new Quiet(
-        application.CreateLogger(categoryName), tellsOfTrust,
+        application.CreateLogger(categoryName), logsTrustReminder,
         // Treat Polly's messages as Orleans messages, because only Orleans uses Polly within the silo.
         isOfOrleans: categoryName == "Polly" || categoryName.StartsWith("Orleans.", StringComparison.Ordinal));
 
@@ -38,7 +38,7 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust
     {
     }
 
-    private sealed class Quiet(ILogger log, bool tellsOfTrust, bool isOfOrleans) : ILogger
+    private sealed class Quiet(ILogger log, bool logsTrustReminder, bool isOfOrleans) : ILogger
     {
         public IDisposable? BeginScope<TState>(TState state) where TState : notnull => log.BeginScope(state);
 
@@ -46,8 +46,8 @@ internal sealed class QuietLoggers(ILoggerFactory application, bool tellsOfTrust
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            LogLevel level = OfOutages.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
-            if (IsEnabled(logLevel) && (tellsOfTrust || eventId.Id != StorageTrusted))
+            LogLevel level = OutageEventIds.Contains(eventId.Id) ? LogLevel.Debug : LevelOf(logLevel);
+            if (IsEnabled(logLevel) && (logsTrustReminder || eventId.Id != StorageTrusted))
                 log.Log(level, eventId, state, exception, formatter);
         }
 

@@ -20,9 +20,9 @@ internal sealed class StoredSilo(CoordinationState state) : GroupGateway
     {
         lock (_gate)
         {
-            QueryAnswer answer = state.Query(query);
-            answer.Position = Position;
-            return Task.FromResult(answer);
+            QueryAnswer response = state.Query(query);
+            response.Position = Position;
+            return Task.FromResult(response);
         }
     }
 

@@ -18,7 +18,7 @@ namespace Coordinator.Server.Links;
 internal sealed class LinkConnection
 {
     private const int ChecksPerPing = 2;
-    private const long ClockUsMax = 253_402_300_799_999_999; // The end of the year 9999, the maximum of DateTimeOffset.
+    private const long MaxClockUs = 253_402_300_799_999_999; // The end of the year 9999, the maximum of DateTimeOffset.
     private static readonly TimeSpan CloseGrace = TimeSpan.FromMilliseconds(500);
 
     private readonly HandshakeResult _handshake;
@@ -29,7 +29,7 @@ internal sealed class LinkConnection
     private readonly ForwardedCalls _calls;
     private readonly FrameDecoder<LinkFrame> _decoder;
     private readonly SnapshotAssembler _snapshot;
-    private readonly SiloFactsUpdates _told = new();
+    private readonly SiloFactsUpdates _reported = new();
     private readonly ConcurrentDictionary<long, TaskCompletionSource> _asked = new();
     private readonly CancellationTokenSource _aborted = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,8 +49,8 @@ internal sealed class LinkConnection
         _outbox = new LinkOutbox(_socket, context, handshake.Silo, counters);
         _calls = new ForwardedCalls(_outbox, context, handshake.Silo);
         Forwards = new OutgoingForwards(_outbox, context.Options, handshake.Silo);
-        int frameBytesMax = context.Options.FrameBytesMax;
-        _decoder = FrameDecoder.ForLink(new ReassemblyLimits(frameBytesMax, (int)Math.Min(2L * frameBytesMax, int.MaxValue)));
+        int maxFrameBytes = context.Options.FrameBytesMax;
+        _decoder = FrameDecoder.ForLink(new ReassemblyLimits(maxFrameBytes, (int)Math.Min(2L * maxFrameBytes, int.MaxValue)));
         _snapshot = new SnapshotAssembler(context.Options.SnapshotBytesMax);
     }
 
@@ -69,20 +69,20 @@ internal sealed class LinkConnection
     /// Sends the other silo the parts of this silo's status (<see cref="SiloFacts"/>) that have changed since the last
     /// call. This method is not thread-safe.
     /// </summary>
-    public void Tell(SiloFacts facts)
+    public void Report(SiloFacts facts)
     {
-        foreach (SiloFacts piece in _told.Next(facts))
+        foreach (SiloFacts piece in _reported.Next(facts))
             _outbox.Send(new LinkFrame { Facts = piece });
     }
 
     /// <summary>Returns whether the other process responds to a ping on this connection within the timeout.</summary>
-    public async Task<bool> IsAliveAsync(TimeSpan patience)
+    public async Task<bool> IsAliveAsync(TimeSpan timeout)
     {
-        TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        long number = _outbox.Ping(ping => _asked[ping] = answered);
-        Task first = await Task.WhenAny(answered.Task, _ended.Task, Task.Delay(patience, _context.Time));
+        TaskCompletionSource responded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        long number = _outbox.Ping(ping => _asked[ping] = responded);
+        Task first = await Task.WhenAny(responded.Task, _ended.Task, Task.Delay(timeout, _context.Time));
         _asked.TryRemove(number, out _);
-        return first == answered.Task;
+        return first == responded.Task;
     }
 
     public void Abort(string reason)
@@ -194,7 +194,7 @@ internal sealed class LinkConnection
         switch (frame.BodyCase)
         {
             case LinkFrame.BodyOneofCase.Envelope:
-                Deliver(EnvelopeCodec.FromWire(frame.Envelope, out string? refused), refused);
+                Deliver(EnvelopeCodec.FromWire(frame.Envelope, out string? rejected), rejected);
                 break;
             case LinkFrame.BodyOneofCase.SnapshotBegin:
                 Deliver(_snapshot.Begin(frame.SnapshotBegin, out problem), null);
@@ -208,7 +208,7 @@ internal sealed class LinkConnection
             case LinkFrame.BodyOneofCase.Request:
                 return _calls.Begin(frame.CorrelationId, frame.Request);
             case LinkFrame.BodyOneofCase.Answer:
-                Forwards.AnswerReceived(frame.CorrelationId, frame.Answer);
+                Forwards.ResponseReceived(frame.CorrelationId, frame.Answer);
                 break;
             case LinkFrame.BodyOneofCase.Abandon:
                 _calls.Abandon(frame.CorrelationId);
@@ -227,12 +227,12 @@ internal sealed class LinkConnection
     }
 
     // Skip a peer message that this version cannot read, instead of closing the link and losing the other messages.
-    private void Deliver(Envelope? envelope, string? refused)
+    private void Deliver(Envelope? envelope, string? rejected)
     {
         if (envelope is not null)
             _context.Handlers.Received(_handshake.Silo, envelope);
-        else if (refused is not null && _context.LogLimiter.Allows(_handshake.Silo, LinkProblem.BadEnvelope))
-            _context.Log.BadEnvelope(_handshake.Silo, refused);
+        else if (rejected is not null && _context.LogLimiter.Allows(_handshake.Silo, LinkProblem.BadEnvelope))
+            _context.Log.BadEnvelope(_handshake.Silo, rejected);
     }
 
     private void PongReceived(long number)
@@ -244,7 +244,7 @@ internal sealed class LinkConnection
 
     private void CompareClocks(LinkPing pong)
     {
-        if (pong.ClockUs is > 0 and <= ClockUsMax && _lastPing is { } ping && ping.Number == pong.Number)
+        if (pong.ClockUs is > 0 and <= MaxClockUs && _lastPing is { } ping && ping.Number == pong.Number)
         {
             _counters.ClocksCompared(ClockOffset.AtLeast(
                 ping.Sent, DateTimeOffset.UnixEpoch + TimeSpan.FromMicroseconds(pong.ClockUs), _context.Time.GetUtcNow()));
@@ -257,19 +257,19 @@ internal sealed class LinkConnection
     // the data that arrived during the pause before it declares the link dead.
     private void CheckLiveness()
     {
-        bool wasSilent = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
+        bool wasUnresponsive = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
         bool isStuck = !Exchange(ref _seen.Sending, _outbox.MessageBeingSent) && _seen.Sending != 0;
-        _failedChecks = (wasSilent ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
-        double checksMax = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
+        _failedChecks = (wasUnresponsive ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
+        double maxChecks = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
         // Normally only the silo that opened the connection sends pings, because a ping and its pong show both silos
         // that the link is alive. The other silo pings only after a silence or to confirm the delivery of a snapshot.
         if (++_checks % ChecksPerPing == 0 && (_handshake.IsDialer || _failedChecks.Silent >= ChecksPerPing || _outbox.AwaitsPong))
             _outbox.Ping(number => Volatile.Write(ref _lastPing, new PingTime(number, _context.Time.GetUtcNow())));
         // Abort on a separate task, so that the abort does not delay the checks of the other links, which run on the
         // same timer.
-        if (_failedChecks.Silent >= checksMax)
+        if (_failedChecks.Silent >= maxChecks)
             _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
-        else if (_failedChecks.Stuck >= checksMax)
+        else if (_failedChecks.Stuck >= maxChecks)
             _ = Task.Run(() => Abort($"A message could not be sent for {_context.Options.DeadAfter.TotalSeconds} s."));
     }
 

@@ -36,7 +36,7 @@ internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, Ti
     /// <see cref="LogLimiter"/>, so that these messages cannot suppress the message that another silo has rejected this
     /// one.
     /// </summary>
-    public LogRateLimiter RefusedCallerLogLimiter { get; } = new(options.RefusalLogInterval, time);
+    public LogRateLimiter RejectedCallerLogLimiter { get; } = new(options.RefusalLogInterval, time);
 
     /// <summary>The cluster id, which is empty until the cluster has been bootstrapped.</summary>
     public ByteString ClusterId

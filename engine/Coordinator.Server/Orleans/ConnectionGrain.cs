@@ -31,8 +31,8 @@ internal sealed class ConnectionGrain(
     ILoggerFactory logs)
     : Grain, IConnectionGrain
 {
-    private static readonly TimeSpan PollPatience = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(20);
 
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly GrainCallWebSocket _socket = new();
@@ -77,7 +77,7 @@ internal sealed class ConnectionGrain(
         {
             // Do not cancel this read when the silo stops. The client must still receive the goodbye message that the
             // connection sends before it closes.
-            byte[]? message = await _socket.ReadForClientAsync(PollPatience, _time);
+            byte[]? message = await _socket.ReadForClientAsync(PollTimeout, _time);
             if (message is not null)
                 _received++;
             return message;
@@ -103,7 +103,7 @@ internal sealed class ConnectionGrain(
     private Task Open()
     {
         _polledAt = _time.GetTimestamp();
-        _watch = _time.CreateTimer(_ => GiveUpIfSilent(), null, SilenceMax / 4, SilenceMax / 4);
+        _watch = _time.CreateTimer(_ => GiveUpIfUnresponsive(), null, MaxSilence / 4, MaxSilence / 4);
         string id = this.GetPrimaryKey().ToString();
         // The connection outlives this call, so run it outside the grain's scheduler and the call's execution context.
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
@@ -144,9 +144,9 @@ internal sealed class ConnectionGrain(
     /// <summary>
     /// Closes the connection if the client has stopped polling. A live client always has a poll pending.
     /// </summary>
-    private void GiveUpIfSilent()
+    private void GiveUpIfUnresponsive()
     {
-        if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > SilenceMax)
+        if (Volatile.Read(ref _polls) == 0 && _time.GetElapsedTime(Volatile.Read(ref _polledAt)) > MaxSilence)
             _socket.Abort();
     }
 

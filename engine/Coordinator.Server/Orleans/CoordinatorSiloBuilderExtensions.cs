@@ -39,7 +39,7 @@ public static class CoordinatorSiloBuilderExtensions
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SecretKeyReport>();
         if (builder.Services.All(service => service.ServiceType != typeof(CoordinatorClient)))
         {
-            builder.Services.AddSingleton<ClientOfSilo>();
+            builder.Services.AddSingleton<SiloClientMarker>();
             builder.Services.AddSingleton(services => services.GetRequiredService<IClusterClient>().GetCoordinator());
         }
         return builder.AddOrleansGroup(options);

@@ -22,7 +22,7 @@ internal sealed partial class DeadSiloCleanup(
     /// <summary>
     /// How long to wait for a silo's process to exit after it has stopped listening. A normal exit takes far less time.
     /// </summary>
-    private static readonly TimeSpan EndMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxEnd = TimeSpan.FromSeconds(5);
 
     private readonly ILogger _logger = loggers.CreateLogger("Coordinator");
 
@@ -98,12 +98,12 @@ internal sealed partial class DeadSiloCleanup(
                 if (signs.Lives(silo))
                     throw NotReached(own.SiloAddress, silo);
             }
-            else if (signs.Lives(silo) || (signs.HasEnded(silo) == false && time.GetElapsedTime(startedAt) > EndMax))
+            else if (signs.Lives(silo) || (signs.HasEnded(silo) == false && time.GetElapsedTime(startedAt) > MaxEnd))
             {
                 throw NotReached(silo, own.SiloAddress);
             }
 
-            if (signs.IsSilent(silo))
+            if (signs.IsUnresponsive(silo))
                 return true;
             MembershipTableData listed = await table.ReadAllAsync(cancellationToken);
             if (listed.TryGet(silo) is not { Item1.Status: SiloStatus.Active })
@@ -122,8 +122,10 @@ internal sealed partial class DeadSiloCleanup(
         ExitCode.AddressUnavailable,
         $"Servers {silo.Endpoint} and {by.Endpoint} belong to the same cluster, but the second cannot reach the first"
         + (IPAddress.IsLoopback(silo.Endpoint.Address)
-            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
-            : ", although the first is running. A firewall may block the connection, or another machine may have the same address. Open the port, or start the first server with an address that the other servers can reach (Coordinator:Orleans:Endpoint)."));
+            ? ". A loopback address is reachable only from its own machine. Start the first server with an address that the "
+                + "other servers can reach: --listen http://ADDRESS:PORT, or Coordinator:Orleans:Endpoint."
+            : ", although the first is running. A firewall may block the connection, or another machine may have the same address. "
+                + "Open the port, or start the first server with an address that the other servers can reach (Coordinator:Orleans:Endpoint)."));
 
     [LoggerMessage(1007, LogLevel.Information, "Server {Silo} was listed as active but has exited. It is now marked as dead")]
     private static partial void SiloFoundDead(ILogger logger, string silo);

@@ -10,10 +10,10 @@ namespace Coordinator.Server.Orleans;
 /// </summary>
 internal sealed class GrainCallWebSocket : WebSocket
 {
-    private const int WaitingMax = 16;
+    private const int MaxWaiting = 16;
 
-    private readonly Channel<byte[]> _toSilo = Channel.CreateBounded<byte[]>(WaitingMax);
-    private readonly Channel<byte[]> _toClient = Channel.CreateBounded<byte[]>(WaitingMax);
+    private readonly Channel<byte[]> _toSilo = Channel.CreateBounded<byte[]>(MaxWaiting);
+    private readonly Channel<byte[]> _toClient = Channel.CreateBounded<byte[]>(MaxWaiting);
     private volatile bool _isAborted;
     private volatile bool _isClosed;
 
@@ -35,13 +35,13 @@ internal sealed class GrainCallWebSocket : WebSocket
 
     /// <summary>Reads the next message from the silo to the client.</summary>
     /// <returns>The message, null on timeout, or an empty array if the connection is closed.</returns>
-    public async Task<byte[]?> ReadForClientAsync(TimeSpan patience, TimeProvider time)
+    public async Task<byte[]?> ReadForClientAsync(TimeSpan timeout, TimeProvider time)
     {
         try
         {
             // Apply the timeout to WaitToReadAsync instead of ReadAsync. A read that timed out would stay pending and
             // would consume and lose the next message.
-            return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(patience, time)
+            return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(timeout, time)
                 && _toClient.Reader.TryRead(out byte[]? message) ? message : [];
         }
         catch (TimeoutException)

@@ -8,7 +8,9 @@ namespace Coordinator.Server.Orleans;
 /// </summary>
 internal static class GrainTypes
 {
-    /// <summary>Removes Coordinator's grains from the application's own silo, unless that silo hosts peers too.</summary>
+    /// <summary>
+    /// Removes Coordinator's grains from the application's own silo, unless that silo hosts peers too.
+    /// </summary>
     public static void HideFromApplication(IServiceCollection services) =>
         services.AddOptions<GrainTypeOptions>().PostConfigure<IServiceProvider>((types, provider) =>
         {

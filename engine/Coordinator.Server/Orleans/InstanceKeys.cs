@@ -27,7 +27,7 @@ namespace Coordinator.Server.Orleans;
 internal sealed class InstanceKeys : IAsyncDisposable
 {
     private const string HostName = "instance";
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan Life = TimeSpan.FromDays(3650);
     private static readonly TimeSpan RenewInterval = TimeSpan.FromHours(1);
 
@@ -94,11 +94,11 @@ internal sealed class InstanceKeys : IAsyncDisposable
     /// <exception cref="NpgsqlException">
     /// The endpoint presented a certificate, but the database is unavailable to verify it.
     /// </exception>
-    public async Task<bool> AnswersAsync(IPEndPoint place, CancellationToken stopping)
+    public async Task<bool> IsRespondingAsync(IPEndPoint place, CancellationToken stopping)
     {
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(AnswerMax);
-        byte[]? answered = null;
+        limit.CancelAfter(MaxResponse);
+        byte[]? responded = null;
         try
         {
             using Socket socket = new(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
@@ -113,8 +113,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
                     // failing database is not mistaken for a failure of the remote endpoint.
                     RemoteCertificateValidationCallback = (_, remote, _, _) =>
                     {
-                        answered = remote is null ? null : SHA256.HashData(remote.GetRawCertData());
-                        return answered is not null;
+                        responded = remote is null ? null : SHA256.HashData(remote.GetRawCertData());
+                        return responded is not null;
                     },
                 },
                 limit.Token);
@@ -124,7 +124,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
             // Ignore the failure. If the endpoint presented a certificate before it, that certificate is still checked
             // below.
         }
-        return answered is not null && (answered.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(answered));
+        return responded is not null && (responded.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(responded));
     }
 
     /// <summary>
@@ -155,7 +155,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     {
         inbound.Use(next => async connection =>
         {
-            if (await SaysSomethingAsync(connection))
+            if (await SendsDataAsync(connection))
                 await next(connection);
         });
         inbound.UseServerTls(tls);
@@ -165,7 +165,7 @@ internal sealed class InstanceKeys : IAsyncDisposable
     /// Returns whether the remote side sends any data. Other silos probe this port by connecting without sending, and
     /// such a probe must not be logged as a failed TLS handshake.
     /// </summary>
-    private static async Task<bool> SaysSomethingAsync(ConnectionContext connection)
+    private static async Task<bool> SendsDataAsync(ConnectionContext connection)
     {
         try
         {

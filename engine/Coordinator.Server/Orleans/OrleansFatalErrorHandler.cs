@@ -9,12 +9,12 @@ namespace Coordinator.Server.Orleans;
 /// </summary>
 internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFatalErrorHandler
 {
-    private readonly TaskCompletionSource _told = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _reported = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
     /// A task that faults with a <see cref="StartupException"/> on a fatal error. It never completes otherwise.
     /// </summary>
-    public Task Failed => _told.Task;
+    public Task Failed => _reported.Task;
 
     public bool IsUnexpected(Exception exception) => true;
 
@@ -22,7 +22,7 @@ internal sealed class OrleansFatalErrorHandler(IServiceProvider services) : IFat
     {
         // Resolve the status oracle lazily, because it depends on this handler.
         bool isDead = services.GetRequiredService<ISiloStatusOracle>().CurrentStatus == SiloStatus.Dead;
-        _told.TrySetException(isDead
+        _reported.TrySetException(isDead
             ? new StartupException(
                 ExitCode.DeclaredDead,
                 "The cluster has declared this server dead: the server did not respond for several seconds, or a database restore removed its "

@@ -17,7 +17,7 @@ namespace Coordinator.Server.Orleans;
 /// </remarks>
 internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
 {
-    private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(10);
 
     private const string FileName = "orleans.ports";
     public const int FirstSilo = 11_111;
@@ -102,7 +102,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     private static async Task<FileStream?> TakeTurnAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(TurnMax);
+        limit.CancelAfter(MaxTurn);
         try
         {
             return await FileLock.TakeAsync(

@@ -18,7 +18,7 @@ internal static class CheckedSettings
     /// The time limit for validating a change. It must be below 2.5 s, after which a client without a response
     /// considers the silo unavailable and retries on another silo.
     /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Limits how many changes this silo has validated at the same time. An application instance reports results for at
@@ -30,7 +30,7 @@ internal static class CheckedSettings
     /// <returns>
     /// An error response if an instance rejects the changes or the validation cannot be completed, otherwise null.
     /// </returns>
-    public static async Task<CommandAnswer?> FindRefusalAsync(
+    public static async Task<CommandAnswer?> FindRejectionAsync(
         CheckedGateway gateway, GroupGateway group, IReadOnlyList<string> prefixes, Command command, Caller caller, CancellationToken abandoned)
     {
         List<StoredChange> changes = [.. ChangesOf(command)];
@@ -65,12 +65,12 @@ internal static class CheckedSettings
     private static async Task CheckAsync(CheckedGateway gateway, string prefix, IReadOnlyList<StoredChange> changes, CancellationToken abandoned)
     {
         long began = Stopwatch.GetTimestamp();
-        if (!await Turns.WaitAsync(Patience, abandoned))
-            throw Refusal.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
+        if (!await Turns.WaitAsync(WaitTimeout, abandoned))
+            throw Rejection.Of(ErrorCode.ReleaseNotChecked, "Too many changes are being validated at the same time. Nothing was changed.");
         try
         {
             await new ReleaseFlow(new GatewayReleaseStore(gateway, FailedReleases.Cluster), TimeProvider.System)
-                .TryAsync(prefix, changes, Patience - Stopwatch.GetElapsedTime(began), abandoned);
+                .TryAsync(prefix, changes, WaitTimeout - Stopwatch.GetElapsedTime(began), abandoned);
         }
         finally
         {
@@ -84,7 +84,8 @@ internal static class CheckedSettings
         {
             CheckAccess right = new() { Permission = Permission.Write, Kind = AccessKind.Config, Prefix = change.Key };
             if (!caller.Identity.Operator
-                && (await group.QueryAsync(new Query { Serializable = true, Identity = caller.Identity, CheckAccess = right }, abandoned)).Error != ErrorCode.Ok)
+                && (await group.QueryAsync(new Query { Serializable = true, Identity = caller.Identity, CheckAccess = right }, abandoned))
+                    .Error != ErrorCode.Ok)
             {
                 return false;
             }

@@ -18,7 +18,7 @@ internal static class FailedReleases
     /// </summary>
     public static readonly Caller Cluster = new(new Identity { Name = "releases", Operator = true });
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     public static async Task DropAsync(CheckedGateway gateway, IEnumerable<FailedRelease> failed, ILogger log, CancellationToken abandoned)
     {
@@ -26,7 +26,7 @@ internal static class FailedReleases
         foreach (FailedRelease one in failed)
         {
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(abandoned);
-            limit.CancelAfter(Patience);
+            limit.CancelAfter(WaitTimeout);
             try
             {
                 // Do not trust the application instance's report. Cancel the rollout only if it exists and has not been

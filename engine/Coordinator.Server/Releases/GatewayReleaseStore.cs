@@ -15,8 +15,8 @@ internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller)
 
     public async Task<ConfigEntry?> GetAsync(string key, CancellationToken cancellationToken)
     {
-        QueryAnswer answer = await gateway.QueryAsync(null, new Query { GetConfig = new GetConfig { Key = key } }, caller, cancellationToken);
-        return answer.Error == ErrorCode.KeyNotFound ? null : ConfigEntry.Of(Checked(answer).Entries[0], answer.Position);
+        QueryAnswer response = await gateway.QueryAsync(null, new Query { GetConfig = new GetConfig { Key = key } }, caller, cancellationToken);
+        return response.Error == ErrorCode.KeyNotFound ? null : ConfigEntry.Of(Checked(response).Entries[0], response.Position);
     }
 
     public async Task<IReadOnlyList<ConfigEntry>> ListAsync(string prefix, CancellationToken cancellationToken)
@@ -40,10 +40,10 @@ internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller)
     public async Task<long?> ExecuteAsync(IReadOnlyList<Check> checks, IReadOnlyList<Step> steps, CancellationToken cancellationToken)
     {
         Transaction transaction = new() { Compares = { checks.Select(check => check.Compare) }, Then = { steps.Select(step => step.Operation) } };
-        CommandAnswer answer = await gateway.ExecuteAsync(null, new Command { Transaction = transaction }, caller, cancellationToken);
-        return answer.Result.Error != ErrorCode.Ok ? throw Refusal.Of(answer.Result.Error, answer.Message, quota: answer.Result.Quota)
-            : answer.Result.Outcome == Outcome.DoneElse ? null
-            : answer.Result.Revision;
+        CommandAnswer response = await gateway.ExecuteAsync(null, new Command { Transaction = transaction }, caller, cancellationToken);
+        return response.Result.Error != ErrorCode.Ok ? throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota)
+            : response.Result.Outcome == Outcome.DoneElse ? null
+            : response.Result.Revision;
     }
 
     public async Task<InstanceReports> FindInstancesAsync(FindInstances find, CancellationToken cancellationToken)
@@ -56,9 +56,10 @@ internal sealed class GatewayReleaseStore(CheckedGateway gateway, Caller caller)
         return all;
     }
 
-    private async Task<InstanceReports> FindInstancesAsync(int group, FindInstances find, CancellationToken cancellationToken) => CoordinatorConfiguration.ReportsOf(
+    private async Task<InstanceReports> FindInstancesAsync(int group, FindInstances find, CancellationToken cancellationToken) =>
+        CoordinatorConfiguration.ReportsOf(
         await gateway.AdministerAsync(new ClusterRequest { Group = group, FindInstances = find }, caller, cancellationToken));
 
-    private static QueryAnswer Checked(QueryAnswer answer) =>
-        answer.Error == ErrorCode.Ok ? answer : throw Refusal.Of(answer.Error, answer.Message, answer.CompactedRevision);
+    private static QueryAnswer Checked(QueryAnswer response) =>
+        response.Error == ErrorCode.Ok ? response : throw Rejection.Of(response.Error, response.Message, response.CompactedRevision);
 }

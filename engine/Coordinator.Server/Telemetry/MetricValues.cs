@@ -11,7 +11,7 @@ internal abstract class MetricValues(Instrument instrument)
     /// <summary>
     /// The maximum number of series per instrument. It is enough for a thousand Raft groups and their peers.
     /// </summary>
-    protected const int SeriesMax = 16_384;
+    protected const int MaxSeries = 16_384;
 
     public Instrument Instrument { get; } = instrument;
 
@@ -46,7 +46,7 @@ internal sealed class ObservedValues(Instrument instrument) : MetricValues(instr
 
     public override void Record(double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
-        if (_byLabels.Count < SeriesMax)
+        if (_byLabels.Count < MaxSeries)
             _byLabels[PrometheusText.LabelsOf(tags)] = value;
     }
 

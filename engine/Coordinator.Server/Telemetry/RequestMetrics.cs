@@ -17,35 +17,35 @@ internal static class RequestMetrics
         "coordinator.request.duration", "s", "Duration of client requests, including the time that an acquire request waits for the lock.",
         null, PeerMetrics.Latency);
 
-    private static readonly Counter<long> QuotaRefusals = Meter.CreateCounter<long>(
+    private static readonly Counter<long> QuotaRejections = Meter.CreateCounter<long>(
         "coordinator.quota.refusals", "{refusal}", "Number of requests rejected because they would exceed a quota.");
 
     /// <summary>Counts a request that was rejected for exceeding a quota.</summary>
     /// <param name="quota">
     /// The kind of quota. It becomes a metric tag, so it must come from a small fixed set and never be a caller's name.
     /// </param>
-    public static void RefusedByQuota(string quota) =>
-        QuotaRefusals.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
+    public static void RejectedByQuota(string quota) =>
+        QuotaRejections.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));
 
     /// <summary>Returns the current timestamp, or 0 if the metric has no listener.</summary>
     public static long Begin() => PeerMetrics.Now(Duration.Enabled);
 
     /// <summary>Records the duration of a request.</summary>
     /// <param name="begunAt">The result of <see cref="Begin"/>, called before the request started.</param>
-    public static Task<TAnswer> MeasureAsync<TOperation, TAnswer>(
-        long begunAt, TOperation operation, Task<TAnswer> answer, Func<TAnswer, ErrorCode> errorOf)
+    public static Task<TResponse> MeasureAsync<TOperation, TResponse>(
+        long begunAt, TOperation operation, Task<TResponse> response, Func<TResponse, ErrorCode> errorOf)
         where TOperation : struct, Enum =>
-        begunAt == 0 ? answer : RecordAsync(begunAt, operation, answer, errorOf);
+        begunAt == 0 ? response : RecordAsync(begunAt, operation, response, errorOf);
 
-    private static async Task<TAnswer> RecordAsync<TOperation, TAnswer>(
-        long begunAt, TOperation operation, Task<TAnswer> answer, Func<TAnswer, ErrorCode> errorOf)
+    private static async Task<TResponse> RecordAsync<TOperation, TResponse>(
+        long begunAt, TOperation operation, Task<TResponse> response, Func<TResponse, ErrorCode> errorOf)
         where TOperation : struct, Enum
     {
-        TAnswer answered = await answer;
+        TResponse responded = await response;
         TagList tags = new() { { "coordinator.operation", Enum.GetName(operation) } };
-        if (errorOf(answered) is var error && error != ErrorCode.Ok)
+        if (errorOf(responded) is var error && error != ErrorCode.Ok)
             tags.Add("error.type", Enum.GetName(error));
         Duration.Record(Stopwatch.GetElapsedTime(begunAt).TotalSeconds, tags);
-        return answered;
+        return responded;
     }
 }

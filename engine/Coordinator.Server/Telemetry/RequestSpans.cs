@@ -26,15 +26,15 @@ internal static class RequestSpans
         return Source.StartActivity(name, ActivityKind.Server, parent);
     }
 
-    public static void End(Activity? span, ServerFrame answer)
+    public static void End(Activity? span, ServerFrame response)
     {
         if (span is null)
             return;
-        ErrorCode error = answer.BodyCase switch
+        ErrorCode error = response.BodyCase switch
         {
-            ServerFrame.BodyOneofCase.Command => answer.Command.Result?.Error ?? ErrorCode.Ok,
-            ServerFrame.BodyOneofCase.Query => answer.Query.Error,
-            ServerFrame.BodyOneofCase.Cluster => answer.Cluster.Error,
+            ServerFrame.BodyOneofCase.Command => response.Command.Result?.Error ?? ErrorCode.Ok,
+            ServerFrame.BodyOneofCase.Query => response.Query.Error,
+            ServerFrame.BodyOneofCase.Cluster => response.Cluster.Error,
             _ => ErrorCode.Ok,
         };
         if (error == ErrorCode.Ok)

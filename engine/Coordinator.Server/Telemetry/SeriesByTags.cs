@@ -11,7 +11,7 @@ internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
     /// The maximum number of series. The tags are the operation and the error code, which have at most a few hundred
     /// combinations.
     /// </summary>
-    private const int SeriesMax = 1_000;
+    private const int MaxSeries = 1_000;
 
     private readonly Lock _adding = new();
     private volatile (KeyValuePair<string, object?>[] Tags, string Labels, TSeries Series)[] _all = [];
@@ -28,7 +28,7 @@ internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
         {
             if (FindIn(_all, tags) is { } added)
                 return added;
-            if (_all.Length >= SeriesMax)
+            if (_all.Length >= MaxSeries)
                 return null;
             TSeries series = create();
             _all = [.. _all, (tags.ToArray(), PrometheusText.LabelsOf(tags), series)];

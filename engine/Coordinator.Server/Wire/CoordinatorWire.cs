@@ -42,13 +42,13 @@ public static class CoordinatorWire
     {
         ArgumentNullException.ThrowIfNull(app);
         ArgumentNullException.ThrowIfNull(welcome);
-        app.AddWhatIsMissing(gateways);
+        app.EnsureRequiredMiddleware(gateways);
         HttpInterfaceOptions options = InterfaceServices.OptionsOf(app);
         ILogger logger = InterfaceServices.LoggerOf(app);
-        Welcome told = welcome.Clone();
-        told.Groups = gateways.Count;
-        told.ProtocolVersion = Limits.ProtocolVersion;
-        WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), told, options, InterfaceServices.TimeOf(app), logger);
+        Welcome reported = welcome.Clone();
+        reported.Groups = gateways.Count;
+        reported.ProtocolVersion = Limits.ProtocolVersion;
+        WireSettings settings = new(InterfaceServices.GatewayOf(app, gateways), reported, options, InterfaceServices.TimeOf(app), logger);
         CancellationToken stopping = InterfaceServices.StoppingOf(app);
         // WebSocket pings detect a dead connection within PingInterval plus PingTimeout.
         app.UseWebSockets(new WebSocketOptions

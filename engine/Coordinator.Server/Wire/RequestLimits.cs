@@ -33,7 +33,7 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         return kind == OpenRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
     }
 
-    public ServerFrame Answer(ClientFrame frame, ErrorCode code)
+    public ServerFrame Response(ClientFrame frame, ErrorCode code)
     {
         string message = code switch
         {
@@ -41,18 +41,18 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
             ErrorCode.TooManyWatches => $"The connection has reached its limit of {options.WatchesPerConnectionMax} open watches.",
             _ => $"The connection has reached its limit of {options.OpenRequestsPerConnectionMax} pending requests of this kind.",
         };
-        ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
+        ServerFrame response = new() { CorrelationId = frame.CorrelationId };
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
-            answer.Command = new CommandAnswer { Result = new CommandResult { Error = code }, Message = message };
+            response.Command = new CommandAnswer { Result = new CommandResult { Error = code }, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
-            answer.Query = new QueryAnswer { Error = code, Message = message };
+            response.Query = new QueryAnswer { Error = code, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Watch)
-            answer.WatchPage = new WatchPage { Error = code, Message = message };
+            response.WatchPage = new WatchPage { Error = code, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
-            answer.Cluster = new ClusterAnswer { Error = code, Message = message };
+            response.Cluster = new ClusterAnswer { Error = code, Message = message };
         else
-            answer.KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = code };
-        return answer;
+            response.KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = code };
+        return response;
     }
 
     /// <summary>
@@ -60,15 +60,15 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
     /// connection on receiving it. A replica that runs an earlier version can produce such a response.
     /// </summary>
     /// <returns>The size of the error response.</returns>
-    public static int RefuseTooLarge(ServerFrame answer, int bytes)
+    public static int RejectTooLarge(ServerFrame response, int bytes)
     {
-        answer.Query = new QueryAnswer
+        response.Query = new QueryAnswer
         {
-            Position = answer.Query.Position,
+            Position = response.Query.Position,
             Error = ErrorCode.AnswerTooLarge,
             Message = $"The response has {bytes} bytes, which exceeds the client's limit.",
         };
-        return answer.CalculateSize();
+        return response.CalculateSize();
     }
 
     private int MaxOf(OpenRequestKind kind) =>

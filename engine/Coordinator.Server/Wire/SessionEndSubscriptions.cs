@@ -9,7 +9,7 @@ namespace Coordinator.Server.Wire;
 /// sends a keep-alive for it. <see cref="Dispose"/> is called after the connection's last request has completed, so no
 /// session is registered afterward.
 /// </summary>
-internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int sessionsMax) : IDisposable
+internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int maxSessions) : IDisposable
 {
     private readonly ConcurrentDictionary<(int Group, long Id), Subscription> _watches = new();
     private int _count;
@@ -20,7 +20,7 @@ internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gatewa
     {
         if (_watches.ContainsKey(session))
             return true;
-        if (Interlocked.Increment(ref _count) <= sessionsMax && _watches.TryAdd(session, new Subscription()))
+        if (Interlocked.Increment(ref _count) <= maxSessions && _watches.TryAdd(session, new Subscription()))
             return true;
         Interlocked.Decrement(ref _count);
         return _watches.ContainsKey(session);

@@ -19,7 +19,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     /// <summary>
     /// The minimum number of watchers of the same data at which sharing a query is worth its overhead.
     /// </summary>
-    public const int WatchersMin = 8;
+    public const int MinWatchers = 8;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<Question, int> _watchers = [];
@@ -99,11 +99,11 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         List<WatchPage> owed = [];
         try
         {
-            await foreach (WatchPage page in gateway.GoOnWatchingAsync(audience.Question.Group, audience.Question.Watch, caller, audience.Token))
+            await foreach (WatchPage page in gateway.ResumeWatchAsync(audience.Question.Group, audience.Question.Watch, caller, audience.Token))
             {
                 if (owed.Count == 0 && page is { Error: ErrorCode.Ok, Continues: false })
                 {
-                    if (!Tell(audience, page))
+                    if (!Report(audience, page))
                         break;
                     continue;
                 }
@@ -132,7 +132,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
     /// <summary>Delivers a batch of watch events to all watchers that share the query.</summary>
     /// <returns>False if no watchers are left.</returns>
-    private bool Tell(Audience audience, WatchPage page)
+    private bool Report(Audience audience, WatchPage page)
     {
         ByteString encoded = page.ToByteString();
         Watch next = After(audience.Question.Watch, page);
@@ -144,7 +144,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
             // A HashSet allows removal during enumeration.
             foreach (Watcher watcher in audience.Members)
             {
-                if (!watcher.TryTell(encoded, next))
+                if (!watcher.TryDeliver(encoded, next))
                     audience.Dismiss(watcher, [page]);
             }
             audience.Question = audience.Question with { Watch = next };
@@ -211,7 +211,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
 
         public TaskCompletionSource<IReadOnlyList<WatchPage>>? Left { get; set; }
 
-        public bool IsOneOfMany => shared.CountOf(Subject) >= WatchersMin;
+        public bool IsOneOfMany => shared.CountOf(Subject) >= MinWatchers;
 
         /// <summary>
         /// Advances the watcher's position past a batch of events that it sent to its client itself, outside the shared
@@ -228,7 +228,7 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         /// </returns>
         public Task<Queue<WatchPage>> FollowAsync(CancellationToken abandoned) => shared.FollowAsync(this, abandoned);
 
-        public bool TryTell(ByteString page, Watch next)
+        public bool TryDeliver(ByteString page, Watch next)
         {
             if (!outbox.TrySendPage(correlationId, page))
                 return false;

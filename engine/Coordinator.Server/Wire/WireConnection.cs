@@ -19,9 +19,9 @@ internal sealed record WireSettings(
 /// </summary>
 internal sealed class WireConnection : IDisposable
 {
-    // AnswerGrace is the time for pending responses to be sent when the silo stops. CloseGrace is the time for the
+    // ResponseGrace is the time for pending responses to be sent when the silo stops. CloseGrace is the time for the
     // client to read why the connection was closed.
-    private static readonly TimeSpan AnswerGrace = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan ResponseGrace = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 
     private readonly WebSocket _socket;
@@ -75,7 +75,7 @@ internal sealed class WireConnection : IDisposable
             // Abandon the pending requests. Commands that were submitted stay in effect, but an acquire request that
             // the client cannot retry is canceled (safety rule 16).
             _requests.AbandonAll();
-            await _requests.WhenAllAnswered();
+            await _requests.WhenAllCompleted();
         }
         if (_outbox.Overflowed)
             _settings.Logger.WireRefused(_id, ErrorCode.Overloaded, "The client is not reading its responses.");
@@ -148,7 +148,7 @@ internal sealed class WireConnection : IDisposable
         _requests.Stop();
         _outbox.Send(new ServerFrame { Goodbye = new Goodbye { Reason = reason } });
         _requests.EndWatches();
-        await Task.WhenAny(reading, Task.Delay(AnswerGrace, _settings.Time));
+        await Task.WhenAny(reading, Task.Delay(ResponseGrace, _settings.Time));
     }
 
     /// <summary>

@@ -22,7 +22,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     /// The maximum size of a response that is queued without waiting for room. Such responses use little memory even if
     /// the connection has the maximum number of pending requests.
     /// </summary>
-    public const int SmallBytesMax = 4096;
+    public const int MaxSmallBytes = 4096;
 
     private readonly Channel<(IMessage Frame, int Bytes)> _waiting =
         Channel.CreateUnbounded<(IMessage, int)>(new UnboundedChannelOptions { SingleReader = true });
@@ -153,7 +153,7 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     // in order.
     private void Add(IMessage frame, int bytes)
     {
-        if (bytes > SmallBytesMax || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
+        if (bytes > MaxSmallBytes || frame is EncodedPageFrame or ServerFrame { WatchPage: not null })
             _frames.AddBulk(frame, bytes);
         else
             _frames.Add(frame, bytes);

@@ -21,8 +21,8 @@ internal sealed class WireRequests(
 
     // Queries and transactions have separate memory budgets for their responses, so that queries do not wait behind
     // transactions that are blocked because there is no quorum.
-    private readonly AnswerRoom _readRoom = new(options.OutgoingBytesMax);
-    private readonly AnswerRoom _transactionRoom = new(options.OutgoingBytesMax);
+    private readonly ResponseBudget _readRoom = new(options.OutgoingBytesMax);
+    private readonly ResponseBudget _transactionRoom = new(options.OutgoingBytesMax);
     private volatile bool _stopping;
 
     /// <summary>Rejects all further requests with the <c>Stopping</c> error.</summary>
@@ -31,7 +31,7 @@ internal sealed class WireRequests(
     /// <summary>
     /// Returns a task that completes when all requests are done. Call this once, after the last frame has been read.
     /// </summary>
-    public Task WhenAllAnswered() => _open.WhenEmpty();
+    public Task WhenAllCompleted() => _open.WhenEmpty();
 
     public void AbandonAll() => _open.AbandonAll();
 
@@ -65,49 +65,49 @@ internal sealed class WireRequests(
         if (frame.CorrelationId <= 0)
             return new FramingError(ErrorCode.InvalidRequest, "A request's correlation id must be positive.");
         OpenRequestKind kind = RequestLimits.KindOf(frame);
-        ErrorCode? refused = _stopping ? ErrorCode.Stopping : _limits.CheckLimit(kind, _open.CountOf(kind));
+        ErrorCode? rejected = _stopping ? ErrorCode.Stopping : _limits.CheckLimit(kind, _open.CountOf(kind));
         if (_open.TryOpen(frame.CorrelationId, kind) is not { } request)
         {
             return new FramingError(
                 ErrorCode.InvalidRequest, $"The correlation id {frame.CorrelationId} is already in use.");
         }
 
-        if (refused is { } code)
-            Send(request, _limits.Answer(frame, code));
+        if (rejected is { } code)
+            Send(request, _limits.Response(frame, code));
         else
             // Do not await, so that requests run concurrently. The connection waits for all of them before it ends.
-            _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : AnswerAsync(request, frame);
+            _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : RespondAsync(request, frame);
         return null;
     }
 
-    private async Task AnswerAsync(OpenRequest request, ClientFrame frame)
+    private async Task RespondAsync(OpenRequest request, ClientFrame frame)
     {
         using Activity? span = RequestSpans.Begin(frame);
-        using AnswerRoom.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
+        using ResponseBudget.Share room = (frame.Command is null ? _readRoom : _transactionRoom).Open();
         try
         {
             // Reserve memory for the response before executing a transaction that reads keys. Unlike a query, the
             // transaction cannot be repeated later to get its results again.
             if (frame.Command?.Transaction is { } transaction && Reads(transaction))
-                await room.HaveAsync(Limits.TransactionAnswerBytesMax, request.Token);
-            ServerFrame? answer = await AskAsync(frame, isFirst: true, request.Token);
-            int bytes = answer.CalculateSize();
+                await room.ReserveAsync(Limits.TransactionAnswerBytesMax, request.Token);
+            ServerFrame? response = await AskAsync(frame, isFirst: true, request.Token);
+            int bytes = response.CalculateSize();
             // If the memory budget has no room for a query's response, discard the response and repeat the query when
             // there is room.
-            while (frame.Query is not null && bytes > WireOutbox.SmallBytesMax && !room.TryHave(bytes))
+            while (frame.Query is not null && bytes > WireOutbox.MaxSmallBytes && !room.TryReserve(bytes))
             {
-                answer = null;
-                await room.HaveAsync(bytes, request.Token);
-                answer = await AskAsync(frame, isFirst: false, request.Token);
-                bytes = answer.CalculateSize();
+                response = null;
+                await room.ReserveAsync(bytes, request.Token);
+                response = await AskAsync(frame, isFirst: false, request.Token);
+                bytes = response.CalculateSize();
             }
             if (frame.Query is not null && bytes > ReassemblyLimits.Answers.FrameBytesMax)
-                bytes = RequestLimits.RefuseTooLarge(answer, bytes);
-            RequestSpans.End(span, answer);
-            if (bytes > WireOutbox.SmallBytesMax)
-                await outbox.WhenRoomAsync(() => Send(request, answer, bytes), request.Token);
+                bytes = RequestLimits.RejectTooLarge(response, bytes);
+            RequestSpans.End(span, response);
+            if (bytes > WireOutbox.MaxSmallBytes)
+                await outbox.WhenRoomAsync(() => Send(request, response, bytes), request.Token);
             else
-                Send(request, answer, bytes);
+                Send(request, response, bytes);
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
@@ -126,16 +126,16 @@ internal sealed class WireRequests(
     /// </param>
     private async Task<ServerFrame> AskAsync(ClientFrame frame, bool isFirst, CancellationToken abandoned)
     {
-        ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
+        ServerFrame response = new() { CorrelationId = frame.CorrelationId };
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
-            answer.Command = await ExecuteAsync(frame.Group, frame.Command, abandoned);
+            response.Command = await ExecuteAsync(frame.Group, frame.Command, abandoned);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
-            answer.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst);
+            response.Query = await gateway.QueryAsync(frame.Group, frame.Query, caller, abandoned, isCounted: isFirst);
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
-            answer.Cluster = await gateway.AdministerAsync(frame.Cluster, caller, abandoned);
+            response.Cluster = await gateway.AdministerAsync(frame.Cluster, caller, abandoned);
         else
-            answer.KeepAlive = await KeepAliveAsync((frame.Group, frame.KeepAlive.SessionId), abandoned);
-        return answer;
+            response.KeepAlive = await KeepAliveAsync((frame.Group, frame.KeepAlive.SessionId), abandoned);
+        return response;
     }
 
     /// <summary>
@@ -190,7 +190,7 @@ internal sealed class WireRequests(
                 watcher.Advance(page);
                 // Switch to a shared query only after a small batch of events, because the enumerator keeps its last
                 // batch in memory until the watch ends.
-                if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.SmallBytesMax)
+                if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.MaxSmallBytes)
                     return await SendSharedPagesAsync(request, watcher);
             }
             return null;
@@ -226,36 +226,36 @@ internal sealed class WireRequests(
         await outbox.WhenRoomAsync(request.Token);
     }
 
-    private void Send(OpenRequest request, ServerFrame answer) => Send(request, answer, answer.CalculateSize());
+    private void Send(OpenRequest request, ServerFrame response) => Send(request, response, response.CalculateSize());
 
-    private void Send(OpenRequest request, ServerFrame answer, int bytes)
+    private void Send(OpenRequest request, ServerFrame response, int bytes)
     {
         // The order matters. Free the correlation id first, because the client can reuse it as soon as it reads the
         // response. Mark the request as done last, after its response is queued.
         if (_open.Free(request))
-            outbox.Send(answer, bytes);
+            outbox.Send(response, bytes);
         _open.Done();
     }
 
     private async Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken abandoned)
     {
-        CommandAnswer answer = await gateway.ExecuteAsync(group, command, caller, abandoned);
+        CommandAnswer response = await gateway.ExecuteAsync(group, command, caller, abandoned);
         // When the client closes a session, remove the session's end notification here. This silo may have no replica
         // of the session's group, in which case the notification would never fire.
-        if (command.OperationCase == Command.OperationOneofCase.EndSession && answer.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
+        if (command.OperationCase == Command.OperationOneofCase.EndSession && response.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
             watches.Remove((group, command.SessionId));
-        return answer;
+        return response;
     }
 
     private async Task<KeepAliveAnswer> KeepAliveAsync((int Group, long Id) session, CancellationToken abandoned)
     {
         if (!watches.TryReserve(session))
             return new KeepAliveAnswer { SessionId = session.Id, Error = ErrorCode.TooManySessions };
-        KeepAliveAnswer answer = await gateway.KeepAliveAsync(session.Group, session.Id, caller, abandoned);
-        if (answer.Error == ErrorCode.Ok)
+        KeepAliveAnswer response = await gateway.KeepAliveAsync(session.Group, session.Id, caller, abandoned);
+        if (response.Error == ErrorCode.Ok)
             watches.Subscribe(session);
-        else if (answer.Error is ErrorCode.SessionNotFound or ErrorCode.InvalidRequest)
+        else if (response.Error is ErrorCode.SessionNotFound or ErrorCode.InvalidRequest)
             watches.Remove(session);
-        return answer;
+        return response;
     }
 }

@@ -71,7 +71,9 @@ internal static class EnvText
             string name = equals < 0 ? "" : NameIn(text[at..equals]);
             if (name.Length == 0 || OtherFormat(name) is not null)
             {
-                string what = OtherFormat(line.ToString()) is { } other ? $"The text looks like {other}. Save it as JSON, like appsettings.json, or in .env format" : "Expected NAME=VALUE";
+                string what = OtherFormat(line.ToString()) is { } other
+                    ? $"The text looks like {other}. Save it as JSON, like appsettings.json, or in .env format"
+                    : "Expected NAME=VALUE";
                 throw new FormatException($"{what} ({PlaceOf(text, at)}).");
             }
             Add(name, ReadValue(text, equals + 1, AssignerOf(line), out at));
@@ -103,10 +105,14 @@ internal static class EnvText
     private static string ToName(string path)
     {
         if (path.Contains(Separator, StringComparison.Ordinal))
-            throw new FormatException($"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", which separates the segments of a setting's name.");
+            throw new FormatException(
+                $"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", "
+                + $"which separates the segments of a setting's name.");
         return path.All(c => char.IsLetterOrDigit(c) || InNames.Contains(c, StringComparison.Ordinal))
             ? path.Replace(":", Separator, StringComparison.Ordinal)
-            : throw new FormatException($"\"{path}\" cannot be written as an environment variable because a shell that reads the file could execute part of the name. Use JSON instead.");
+            : throw new FormatException(
+                $"\"{path}\" cannot be written as an environment variable because a shell that reads the file could execute part of the name. "
+                + $"Use JSON instead.");
     }
 
     private static string NameIn(string text)
@@ -142,7 +148,9 @@ internal static class EnvText
         if (at < text.Length && text[at] is '"' or '\'')
             return ReadQuoted(text, at, assigner switch { PowerShell => '`', Cmd => null, _ => '\\' }, out next);
         if (at < text.Length && CurlyQuotes.Contains(text[at], StringComparison.Ordinal))
-            throw new FormatException($"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. Use straight quotes, and keep {text[at]} only if it is part of the value.");
+            throw new FormatException(
+                $"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. "
+                + $"Use straight quotes, and keep {text[at]} only if it is part of the value.");
         int end = EndOfLine(text, at);
         next = end + 1;
         string line = text[at..end];
@@ -156,7 +164,8 @@ internal static class EnvText
         return another > 0 && value[..another].TrimEnd()[^1] is '&' or ';' && value.IndexOf('=', another) > 0 ? throw AnotherIn(text, at + another) : value;
     }
 
-    private static FormatException AnotherIn(string text, int at) => new($"Found a second assignment at {PlaceOf(text, at)}. Put each NAME=VALUE on its own line.");
+    private static FormatException AnotherIn(string text, int at) =>
+        new($"Found a second assignment at {PlaceOf(text, at)}. Put each NAME=VALUE on its own line.");
 
     private static int CommentIn(string line, int from)
     {
@@ -190,7 +199,8 @@ internal static class EnvText
         if (rest.Length > 0 && rest[0] is not ('#' or ';'))
             throw new FormatException($"Unexpected text follows the closing {quote} at {PlaceOf(text, i)}.");
         // Text after a semicolon is a comment unless it looks like another assignment.
-        if (rest.StartsWith(';') && rest[1..].Trim() is var more && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
+        if (rest.StartsWith(';') && rest[1..].Trim() is var more
+            && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
             throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
         next = end + 1;
         return value.ToString();

@@ -16,7 +16,7 @@ internal sealed class ImportPlan
 {
     // The maximum total size of the values in one transaction. A transaction is limited to 1.5 MiB, so limiting the
     // values to 1 MiB leaves room for the keys.
-    private const int BatchBytesMax = Limits.ValueBytesMax;
+    private const int MaxBatchBytes = Limits.ValueBytesMax;
 
     private readonly string _prefix;
     private readonly bool _deletesOthers;
@@ -98,7 +98,9 @@ internal sealed class ImportPlan
     {
         // If several transactions are needed, each is first tested in a dry run. Reserve one operation per transaction
         // for the dry run's condition.
-        int stepsMax = _deleted.Count + _written.Count > Limits.TransactionOperationsMax ? Limits.TransactionOperationsMax - 1 : Limits.TransactionOperationsMax;
+        int maxSteps = _deleted.Count + _written.Count > Limits.TransactionOperationsMax
+            ? Limits.TransactionOperationsMax - 1
+            : Limits.TransactionOperationsMax;
         List<Step[]> batches = [];
         List<Step> batch = [];
         int bytes = 0;
@@ -106,7 +108,7 @@ internal sealed class ImportPlan
             .Concat(_written.Select(pair => (ToStep(pair.Key, pair.Value), Encoding.UTF8.GetByteCount(pair.Value.Value))));
         foreach ((Step step, int length) in steps)
         {
-            if (batch.Count == stepsMax || (batch.Count > 0 && bytes + length > BatchBytesMax))
+            if (batch.Count == maxSteps || (batch.Count > 0 && bytes + length > MaxBatchBytes))
             {
                 batches.Add([.. batch]);
                 batch.Clear();

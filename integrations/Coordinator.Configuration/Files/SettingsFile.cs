@@ -39,7 +39,8 @@ public static class SettingsFile
         ArgumentNullException.ThrowIfNull(name);
         string title = name.Length > 0 ? name : "The text";
         string text = TextDecoder.Decode(content)
-            ?? throw new FormatException($"{title} is not valid UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
+            ?? throw new FormatException(
+                $"{title} is not valid UTF-8 or UTF-16 (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
         try
         {
             return FormatOf(name, text) == SettingsFormat.Json ? JsonText.Parse(text) : EnvText.Parse(text);

@@ -13,12 +13,12 @@ namespace Coordinator.Configuration;
 /// </remarks>
 internal sealed class SettingsImport(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
 {
-    private const int TriesMax = 100;
+    private const int MaxTries = 100;
 
     public async Task<ImportResult> RunAsync(CancellationToken cancellationToken)
     {
         ImportResult? done = null;
-        for (int tries = 0; tries < TriesMax; tries++)
+        for (int tries = 0; tries < MaxTries; tries++)
         {
             ConfigSnapshot present =
                 await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -34,7 +34,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             if (await IsWholeAsync(last, cancellationToken).ConfigureAwait(false))
                 return done;
         }
-        throw new ConditionFailedException($"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
+        throw new ConditionFailedException(
+            $"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
     /// <summary>Executes each batch of changes as a transaction.</summary>
@@ -46,8 +47,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     {
         foreach (Step[] steps in batches.Count > 1 ? batches : [])
         {
-            if (await RefusalOfAsync(steps, cancellationToken).ConfigureAwait(false) is { } refusal)
-                throw await NameAsync(refusal, steps, cancellationToken).ConfigureAwait(false);
+            if (await RejectionOfAsync(steps, cancellationToken).ConfigureAwait(false) is { } rejection)
+                throw await NameAsync(rejection, steps, cancellationToken).ConfigureAwait(false);
         }
         bool isChecked = batches.Count == 1 && batches[0].Length + checks.Count <= Limits.TransactionOperationsMax;
         long revision = 0;
@@ -73,7 +74,7 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     /// Tests whether the cluster would reject the steps, without applying them. It sends them in a transaction whose
     /// condition is never true.
     /// </summary>
-    private async Task<CoordinatorException?> RefusalOfAsync(Step[] steps, CancellationToken cancellationToken)
+    private async Task<CoordinatorException?> RejectionOfAsync(Step[] steps, CancellationToken cancellationToken)
     {
         try
         {
@@ -88,14 +89,15 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     }
 
     /// <summary>Finds the rejected key by bisection and returns an exception that names it.</summary>
-    private async Task<CoordinatorException> NameAsync(CoordinatorException refusal, Step[] steps, CancellationToken cancellationToken)
+    private async Task<CoordinatorException> NameAsync(CoordinatorException rejection, Step[] steps, CancellationToken cancellationToken)
     {
         while (steps.Length > 1)
         {
             Step[] half = [.. steps.Take(steps.Length / 2)];
-            steps = await RefusalOfAsync(half, cancellationToken).ConfigureAwait(false) is null ? [.. steps.Skip(half.Length)] : half;
+            steps = await RejectionOfAsync(half, cancellationToken).ConfigureAwait(false) is null ? [.. steps.Skip(half.Length)] : half;
         }
-        return new CoordinatorException(refusal.Code, $"\"{KeyOf(steps[0])}\" was rejected, and no change in its transaction was applied. {refusal.Message}", refusal);
+        return new CoordinatorException(rejection.Code,
+            $"\"{KeyOf(steps[0])}\" was rejected, and no change in its transaction was applied. {rejection.Message}", rejection);
     }
 
     private static string KeyOf(Step step) => step.Operation.Put?.Key ?? step.Operation.Delete.Key;

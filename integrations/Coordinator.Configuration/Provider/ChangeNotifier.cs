@@ -7,47 +7,47 @@ namespace Coordinator.Configuration.Provider;
 /// does not block the loading of settings. All changes that arrive while the handlers run cause a single further
 /// notification. This type is thread-safe.
 /// </summary>
-internal sealed class ChangeNotifier(Action tell, ILogger log)
+internal sealed class ChangeNotifier(Action report, ILogger log)
 {
     /// <summary>The maximum time to wait for the handlers.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
-    private Task? _telling;
+    private Task? _reporting;
     private bool _hasMore;
 
     /// <summary>
     /// Notifies the application, and completes when the handlers have finished or the wait times out.
     /// </summary>
-    public async Task TellAsync()
+    public async Task ReportAsync()
     {
-        Task telling;
+        Task reporting;
         lock (_gate)
         {
-            if (_telling is not null)
+            if (_reporting is not null)
             {
                 _hasMore = true;
                 return;
             }
-            telling = _telling = Task.Run(Tell);
+            reporting = _reporting = Task.Run(Report);
         }
         try
         {
-            await telling.WaitAsync(Patience).ConfigureAwait(false);
+            await reporting.WaitAsync(WaitTimeout).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
-            SettingsLog.ListenerSlow(log, Patience.TotalSeconds);
+            SettingsLog.ListenerSlow(log, WaitTimeout.TotalSeconds);
         }
     }
 
-    private void Tell()
+    private void Report()
     {
         do
         {
             try
             {
-                tell();
+                report();
             }
             // A failing handler must not prevent later notifications.
             catch (Exception e)
@@ -55,15 +55,15 @@ internal sealed class ChangeNotifier(Action tell, ILogger log)
                 SettingsLog.ListenerFailed(log, e);
             }
         }
-        while (IsAskedAgain());
+        while (TakePendingNotification());
     }
 
-    private bool IsAskedAgain()
+    private bool TakePendingNotification()
     {
         lock (_gate)
         {
             if (!_hasMore)
-                _telling = null;
+                _reporting = null;
             bool isAsked = _hasMore;
             _hasMore = false;
             return isAsked;

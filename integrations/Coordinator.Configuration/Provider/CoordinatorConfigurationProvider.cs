@@ -16,11 +16,11 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
-    private static readonly TimeSpan GatheringMax = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(200);
 
     private readonly string _prefix;
     private readonly CoordinatorConfigurationOptions _options;
-    private readonly StartPatience _patience;
+    private readonly StartupWaitBudget _timeout;
     private readonly string _endpoints;
 
     private readonly OwnService? _own;
@@ -52,12 +52,12 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// The cluster that is hosted inside this application, or null if the client connects to external servers.
     /// </param>
     public CoordinatorConfigurationProvider(
-        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartPatience patience, OwnService? own = null)
+        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout, OwnService? own = null)
     {
         _own = own;
         _prefix = prefix;
         _options = options;
-        _patience = patience;
+        _timeout = timeout;
         _loggers = new ApplicationLog(options.LoggerFactory ?? client.LoggerFactory);
         _log = _loggers.CreateLogger(SettingsLog.Category);
         client.LoggerFactory ??= _loggers;
@@ -139,19 +139,19 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedReleases, string noCopy) = ReadCopy();
         ConfigSnapshot formerReleases = new(copy?.Revision ?? 0, copiedReleases);
-        TimeSpan patience = _patience.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
+        TimeSpan timeout = _timeout.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
         // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
         // startup timeout.
-        _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(patience);
+        _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(timeout);
         if (_own is not null)
             OwnService.Connect(_clientOptions, _own.OpenStored);
         using CoordinatorClient starting = new(_clientOptions);
         try
         {
             (ConfigSnapshot snapshot, Exception? unconfirmed) = await SettingsReader
-                .ReadAsync(starting.Configuration, _prefix, patience, _stopping.Token).ConfigureAwait(false);
-            _patience.Renew(_endpoints);
+                .ReadAsync(starting.Configuration, _prefix, timeout, _stopping.Token).ConfigureAwait(false);
+            _timeout.Renew(_endpoints);
             // Prefer the locally cached settings if they are newer. A server without a quorum may have returned stale
             // settings.
             if (unconfirmed is not null && copy?.Revision > snapshot.Revision)
@@ -162,28 +162,28 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             // A different cluster responded and lacks some settings, so start from the locally cached settings. The
             // background read that follows immediately logs a warning.
-            if (copy is not null && AnotherCluster.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
+            if (copy is not null && ClusterChangeCheck.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _releases.Start(formerReleases);
                 Use(copy);
                 return 0;
             }
             ReadConsistency consistency = unconfirmed is null ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-            await _releases.StartAsync(starting.Configuration, formerReleases, consistency, patience - Stopwatch.GetElapsedTime(began), _stopping.Token)
+            await _releases.StartAsync(starting.Configuration, formerReleases, consistency, timeout - Stopwatch.GetElapsedTime(began), _stopping.Token)
                 .ConfigureAwait(false);
             // Load the locally cached settings first, so that a cached value stays in use if the current value of that
             // key is invalid.
             if (copy is not null)
                 Use(copy);
-            bool isWhole = await TakeAsync(starting.Configuration, snapshot, patience - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
+            bool isWhole = await TakeAsync(starting.Configuration, snapshot, timeout - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
             Renew(snapshot.Revision);
             if (snapshot.Entries.Count == 0)
-                await TellNearbyAsync(starting.Configuration).ConfigureAwait(false);
+                await LogNearbyPrefixesAsync(starting.Configuration).ConfigureAwait(false);
             return isWhole ? snapshot.Revision : 0;
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException)
         {
-            _patience.WaitedInVain(_endpoints, Stopwatch.GetElapsedTime(began));
+            _timeout.RecordFailedWait(_endpoints, Stopwatch.GetElapsedTime(began));
             _releases.Start(formerReleases);
             StartWithoutService(e, copy, noCopy);
             return 0;
@@ -216,9 +216,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         if (!_options.Optional)
         {
-            _patience.Renew(_endpoints);
+            _timeout.Renew(_endpoints);
             throw new InvalidOperationException(
-                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
+                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. "
+                + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }
         SettingsLog.StartedWithout(_log, _prefix, reason.Message + noCopy);
@@ -258,7 +259,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             try
             {
                 if (revision == 0)
-                    revision = await ReadAnewAsync().ConfigureAwait(false);
+                    revision = await ReloadSettingsAsync().ConfigureAwait(false);
                 if (revision > 0)
                 {
                     await foreach (long taken in FollowFromAsync(revision + 1).ConfigureAwait(false))
@@ -313,7 +314,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                     Take(updates.Current);
                     coming = updates.MoveNextAsync().AsTask();
                 }
-                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < GatheringMax);
+                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxGathering);
                 await RenewAsync(Math.Max(revision, _revision)).ConfigureAwait(false);
             }
             finally
@@ -321,19 +322,19 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 _turn.Release();
             }
             _releases.Changed();
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
             yield return revision;
         }
     }
 
     /// <summary>Reloads all settings.</summary>
     /// <returns>Their revision, or 0 if they cannot be used yet.</returns>
-    private async Task<long> ReadAnewAsync()
+    private async Task<long> ReloadSettingsAsync()
     {
         long before = Revision;
         ConfigSnapshot snapshot =
             await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: _stopping.Token).ConfigureAwait(false);
-        if (IsOfAnother(snapshot))
+        if (IsFromOtherCluster(snapshot))
             return 0;
         bool isChanged;
         await _turn.WaitAsync(_stopping.Token).ConfigureAwait(false);
@@ -356,7 +357,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         _releases.Changed();
         if (isChanged)
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
         return snapshot.Revision;
     }
 
@@ -364,9 +365,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// Returns true, and logs the reason, if the snapshot is from a different cluster and the application must keep its
     /// current settings.
     /// </summary>
-    private bool IsOfAnother(ConfigSnapshot snapshot)
+    private bool IsFromOtherCluster(ConfigSnapshot snapshot)
     {
-        int missing = AnotherCluster.Lacks(_clusterId, _table.Entries, snapshot);
+        int missing = ClusterChangeCheck.Lacks(_clusterId, _table.Entries, snapshot);
         if (missing == 0)
             return false;
         string restart = _options.CopyFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
@@ -379,19 +380,19 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// Loads a snapshot into the settings table. For keys with invalid values, it also reads their previous values from
     /// the cluster.
     /// </summary>
-    /// <param name="patience">The timeout for reading the previous values.</param>
+    /// <param name="timeout">The timeout for reading the previous values.</param>
     /// <returns>False if the previous values could not be read in time.</returns>
-    private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan patience)
+    private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan timeout)
     {
         _table.Replace(snapshot.Entries);
         bool isWhole = _table.Broken.Count == 0
-            || await SettingsReader.ReadFormerAsync(configuration, _table, patience, _stopping.Token).ConfigureAwait(false);
+            || await SettingsReader.ReadFormerAsync(configuration, _table, timeout, _stopping.Token).ConfigureAwait(false);
         _clusterId = snapshot.ClusterId;
         SettingsLog.Read(_log, snapshot.Entries.Count, _prefix, snapshot.Revision);
         return isWhole;
     }
 
-    private async Task TellNearbyAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
+    private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
         _log, _prefix, _endpoints, await NearbyPrefixes.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
     private void Take(ConfigUpdate update)
@@ -425,7 +426,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         try
         {
             ConfigSnapshot snapshot = await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: _stopping.Token).ConfigureAwait(false);
-            if (((ISettingsOnTrial)this).IsOfAnother(snapshot) || snapshot.Revision <= revision)
+            if (((ISettingsOnTrial)this).IsFromOtherCluster(snapshot) || snapshot.Revision <= revision)
                 return revision;
             revision = snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -453,7 +454,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return _releases.ChangesAt(_revision) is { Count: > 0 } released ? _table.MergeWith(released, out _) : merged;
     }
 
-    bool ISettingsOnTrial.IsOfAnother(ConfigSnapshot snapshot) => _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
+    bool ISettingsOnTrial.IsFromOtherCluster(ConfigSnapshot snapshot) =>
+        _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
 
     async Task<(MergedSettings Settings, string? Unreadable)> ISettingsOnTrial.PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping)
     {
@@ -499,7 +501,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _turn.Release();
         }
         if (!isSame)
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
     }
 
     private void Keep(long revision)

@@ -29,7 +29,7 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
         ClientOverride.Apply(client);
         if (client.OpenSocket != connected)
             own = null;
-        return new CoordinatorConfigurationProvider(prefix, options, client, StartPatience.Of(builder), own);
+        return new CoordinatorConfigurationProvider(prefix, options, client, StartupWaitBudget.Of(builder), own);
     }
 
     private IReadOnlyList<string> ReadSection(IConfigurationBuilder builder, CoordinatorClientOptions client)

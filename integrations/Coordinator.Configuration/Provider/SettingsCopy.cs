@@ -74,7 +74,14 @@ internal sealed class SettingsCopy(string file, string prefix)
             throw new InvalidDataException($"{path} is not a settings copy in a format that this version supports.");
         if (content.Prefix != prefix)
             throw new InvalidDataException($"{path} is a copy of the settings under \"{content.Prefix}\", but the prefix is \"{prefix}\".");
-        if (content.Items is null || content.Sha256 != Hash(content with { Sha256 = "", Cluster = null, Created = null, Releases = null, ReleasesSha256 = null })
+        if (content.Items is null || content.Sha256 != Hash(content with
+        {
+            Sha256 = "",
+            Cluster = null,
+            Created = null,
+            Releases = null,
+            ReleasesSha256 = null,
+        })
             || (content.Releases is { } released && content.ReleasesSha256 != Hash(released)))
         {
             throw new InvalidDataException($"{path} is corrupt: its checksum does not match.");
@@ -89,7 +96,13 @@ internal sealed class SettingsCopy(string file, string prefix)
         });
         return (
             new ConfigSnapshot(content.Revision, [.. entries]) { ClusterId = content.Cluster ?? "" },
-            [.. (content.Releases ?? []).Select(item => new ConfigEntry { Key = item.Key, ModifyRevision = item.Revision, ContentType = item.ContentType, Value = item.Value })]);
+            [.. (content.Releases ?? []).Select(item => new ConfigEntry
+            {
+                Key = item.Key,
+                ModifyRevision = item.Revision,
+                ContentType = item.ContentType,
+                Value = item.Value,
+            })]);
     }
 
     private static Item ToItem(ConfigEntry entry) => new(entry.Key, entry.ModifyRevision, entry.ContentType, entry.Value.ToArray());

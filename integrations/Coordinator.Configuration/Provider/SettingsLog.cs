@@ -25,7 +25,8 @@ internal static partial class SettingsLog
     public static partial void Interrupted(ILogger log, string prefix, string reason);
 
     [LoggerMessage(4305, LogLevel.Warning,
-        "A different cluster ({ClusterId}) is responding at {Endpoints}, and it lacks {Count} settings under \"{Prefix}\". The application keeps its current settings and receives no changes. {Advice}")]
+        "A different cluster ({ClusterId}) is responding at {Endpoints}, and it lacks {Count} settings under \"{Prefix}\". "
+        + "The application keeps its current settings and receives no changes. {Advice}")]
     public static partial void AnotherCluster(ILogger log, string clusterId, string endpoints, int count, string prefix, string advice);
 
     [LoggerMessage(4306, LogLevel.Warning, "No settings were found under \"{Prefix}\" at {Endpoints}. {Nearby}")]
@@ -49,7 +50,8 @@ internal static partial class SettingsLog
     public static partial void ListenerFailed(ILogger log, Exception fault);
 
     [LoggerMessage(4321, LogLevel.Warning,
-        "A configuration change handler of the application has not completed within {Seconds} s. Other handlers are not notified until it does. Values read directly from the configuration are up to date")]
+        "A configuration change handler of the application has not completed within {Seconds} s. Other handlers are not notified until it does. "
+        + "Values read directly from the configuration are up to date")]
     public static partial void ListenerSlow(ILogger log, double seconds);
 
     [LoggerMessage(4330, LogLevel.Warning, "Failed to write the local copy of the settings. {Reason}")]
@@ -61,9 +63,11 @@ internal static partial class SettingsLog
     [LoggerMessage(4341, LogLevel.Information, "The application is using rollout {Release} of the settings under \"{Prefix}\" ahead of other instances")]
     public static partial void ReleaseTaken(ILogger log, string release, string prefix);
 
-    [LoggerMessage(4342, LogLevel.Warning, "The application rejected rollout {Release} of the settings under \"{Prefix}\" and is running without it. {Problem}")]
+    [LoggerMessage(4342, LogLevel.Warning,
+        "The application rejected rollout {Release} of the settings under \"{Prefix}\" and is running without it. {Problem}")]
     public static partial void ReleaseRefused(ILogger log, string release, string prefix, string problem);
 
-    [LoggerMessage(4343, LogLevel.Information, "Rollout {Release} of the settings under \"{Prefix}\" was published or dropped. The application now has the same settings as all other instances")]
+    [LoggerMessage(4343, LogLevel.Information,
+        "Rollout {Release} of the settings under \"{Prefix}\" was published or dropped. The application now has the same settings as all other instances")]
     public static partial void ReleaseEnded(ILogger log, string release, string prefix);
 }

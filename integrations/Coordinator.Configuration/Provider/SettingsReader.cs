@@ -7,10 +7,10 @@ namespace Coordinator.Configuration.Provider;
 internal static class SettingsReader
 {
     /// <summary>The maximum number of previous values of one key that are searched for a valid value.</summary>
-    private const int FormerMax = 10;
+    private const int MaxFormer = 10;
 
     /// <summary>The maximum total number of reads of previous values, across all keys with invalid values.</summary>
-    private const int FormerReadsMax = 100;
+    private const int MaxFormerReads = 100;
 
     /// <summary>
     /// The fraction of the startup timeout that the linearizable read can use. The remaining time is for the fallback
@@ -23,7 +23,7 @@ internal static class SettingsReader
     /// <see cref="LinearizableShare"/>, so that the client's own timeout, which has a more informative message, expires
     /// first.
     /// </summary>
-    private const double LinearizableShareMax = 0.85;
+    private const double MaxLinearizableShare = 0.85;
 
     /// <summary>
     /// Returns the request timeout for the client that reads the settings at startup. The client switches to another
@@ -43,7 +43,7 @@ internal static class SettingsReader
     {
         long began = Stopwatch.GetTimestamp();
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(startTimeout * LinearizableShareMax);
+        limit.CancelAfter(startTimeout * MaxLinearizableShare);
         while (true)
         {
             try
@@ -81,8 +81,8 @@ internal static class SettingsReader
     public static async Task<bool> ReadFormerAsync(
         CoordinatorConfiguration configuration, SettingsTable table, TimeSpan timeout, CancellationToken stopping)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        patience.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
+        using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        waitTimeout.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
         int reads = 0;
         foreach (ConfigEntry broken in table.Broken.OrderByDescending(entry => entry.ModifyRevision))
         {
@@ -90,10 +90,10 @@ internal static class SettingsReader
             {
                 ConfigEntry? former = broken;
                 // Version 1 of a key has no previous value.
-                for (int back = 0; back < FormerMax && former is { Version: not 1, ModifyRevision: > 1 } && reads < FormerReadsMax; back++, reads++)
+                for (int back = 0; back < MaxFormer && former is { Version: not 1, ModifyRevision: > 1 } && reads < MaxFormerReads; back++, reads++)
                 {
                     ReadOptions before = new() { Revision = former.ModifyRevision - 1, Consistency = ReadConsistency.Serializable };
-                    former = await configuration.GetAsync(broken.Key, before, patience.Token).ConfigureAwait(false);
+                    former = await configuration.GetAsync(broken.Key, before, waitTimeout.Token).ConfigureAwait(false);
                     if (former is null || table.PutFormer(former))
                         break;
                 }
@@ -116,12 +116,12 @@ internal static class SettingsReader
     private static async Task<ConfigSnapshot?> ReadKnownAsync(
         CoordinatorConfiguration configuration, string prefix, TimeSpan timeout, CancellationToken stopping)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        patience.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
+        using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        waitTimeout.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
         try
         {
             ReadOptions known = new() { Consistency = ReadConsistency.Serializable };
-            return await configuration.SnapshotAsync(prefix, known, patience.Token).ConfigureAwait(false);
+            return await configuration.SnapshotAsync(prefix, known, waitTimeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException
             || (e is OperationCanceledException && !stopping.IsCancellationRequested))

@@ -17,7 +17,7 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     /// The maximum size, in bytes, of a feature flag's on/off value. It fits "false" in UTF-16 with a byte order mark
     /// and a line break.
     /// </summary>
-    private const int SwitchBytesMax = 16;
+    private const int MaxSwitchBytes = 16;
 
     private readonly Dictionary<string, ConfigEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Used> _used = new(StringComparer.Ordinal);
@@ -133,7 +133,7 @@ internal sealed class SettingsTable(string prefix, ILogger log)
 
     /// <summary>Returns whether the entry's value is a plain true or false.</summary>
     public static bool IsSwitch(ConfigEntry entry) =>
-        entry.Value.Length <= SwitchBytesMax && FeatureFlag.IsSwitch(TextDecoder.Decode(entry.Value.Span));
+        entry.Value.Length <= MaxSwitchBytes && FeatureFlag.IsSwitch(TextDecoder.Decode(entry.Value.Span));
 
     /// <summary>
     /// Merges the entries into a new dictionary, because readers may still use the previous dictionary.

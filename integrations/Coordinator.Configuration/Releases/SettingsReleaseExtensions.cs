@@ -55,7 +55,9 @@ public static class SettingsReleaseExtensions
         ImportPlan plan = ImportPlan.Make(prefix, settings, present.Entries, deletesOthers: false);
         ReleaseFlow flow = FlowOf(configuration);
         StoredRelease release = await flow.BeginAsync(
-            prefix, [.. plan.ToResult().Changes.Select(ToStored)], first, options.WithoutCheck ? null : options.CheckTimeout, cancellationToken).ConfigureAwait(false);
+            prefix, [.. plan.ToResult().Changes.Select(ToStored)], first, options.WithoutCheck
+                ? null
+                : options.CheckTimeout, cancellationToken).ConfigureAwait(false);
         return new SettingsRelease(flow, release);
     }
 
@@ -69,7 +71,9 @@ public static class SettingsReleaseExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ReleaseFlow flow = FlowOf(configuration);
-        return await flow.FindAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false) is { } found ? new SettingsRelease(flow, found.Release) : null;
+        return await flow.FindAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false) is { } found
+            ? new SettingsRelease(flow, found.Release)
+            : null;
     }
 
     /// <summary>Lists the latest rollout of each prefix that begins with the given prefix.</summary>
@@ -82,7 +86,8 @@ public static class SettingsReleaseExtensions
     {
         ArgumentNullException.ThrowIfNull(configuration);
         ReleaseFlow flow = FlowOf(configuration);
-        return [.. (await flow.ListAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false)).Select(release => new SettingsRelease(flow, release))];
+        return [.. (await flow.ListAsync(SettingPath.ToPrefix(prefix), cancellationToken).ConfigureAwait(false))
+            .Select(release => new SettingsRelease(flow, release))];
     }
 
     /// <summary>Lists the running instances that use settings under a prefix, based on their latest reports.</summary>

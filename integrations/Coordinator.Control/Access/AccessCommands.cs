@@ -12,7 +12,7 @@ internal static class AccessCommands
 
     private static readonly JsonSerializerOptions Indented = new() { WriteIndented = true, Encoder = Output.EncoderFor(Console.OutputEncoding) };
 
-    private static readonly JsonDocumentOptions AsPeopleWriteIt = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
+    private static readonly JsonDocumentOptions LenientJson = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
 
     public static Command Build() => new("access", "Manages the access policy.") { Get(), Put(), Me() };
 
@@ -31,29 +31,35 @@ internal static class AccessCommands
 
     private static Command Put()
     {
-        Argument<string> file = new("file") { Description = "A JSON file, or - for standard input. If it contains the \"version\" that \"access get\" printed, the command fails if the policy has changed since then." };
+        Argument<string> file = new("file")
+        {
+            Description =
+                "A JSON file, or - for standard input. If it contains the \"version\" that \"access get\" printed, "
+                + "the command fails if the policy has changed since then.",
+        };
         Command put = new("put", "Replaces the whole policy.") { file };
         put.SetAction(async (parsed, cancelled) =>
         {
             string path = parsed.GetRequiredValue(file);
             byte[] content = await InputText.ReadAsync(path, cancelled);
             string text = TextDecoder.Decode(content)
-                ?? throw new FormatException($"{path} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
+                ?? throw new FormatException(
+                    $"{path} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings.");
             JsonNode? policy;
             try
             {
-                policy = JsonNode.Parse(text, documentOptions: AsPeopleWriteIt);
+                policy = JsonNode.Parse(text, documentOptions: LenientJson);
             }
             catch (JsonException e)
             {
                 throw new FormatException($"{path} is not valid JSON: {e.Message}", e);
             }
             using SiloApi api = Connection.OpenHttp(parsed);
-            JsonObject answer = await api.AskAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
+            JsonObject response = await api.AskAsync(HttpMethod.Put, Path, policy, isRepeatable: false, cancelled);
             // The server treats a missing "enabled" as true.
             bool isEnabled = policy?["enabled"]?.GetValue<bool>() ?? true;
-            answer["enabled"] = isEnabled;
-            Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"version {answer["version"]}");
+            response["enabled"] = isEnabled;
+            Console.WriteLine(Output.IsJson(parsed) ? response.ToJsonString() : $"version {response["version"]}");
             if (!isEnabled)
                 await Console.Error.WriteLineAsync("coordctl: the policy was stored but is not enforced until it has \"enabled\": true.");
             return ExitCode.Done;

@@ -11,35 +11,49 @@ internal static class AuditCommand
     public static Command Build()
     {
         Option<long> after = new("--after") { Description = "Shows only records after this number.", HelpName = "number" };
-        Option<bool> refusals = new("--refusals") { Description = "Lists the requests that the contacted server has rejected since it started, instead of changes." };
-        Option<ReadTime?> since = TimeOptions.Make("--since", "Shows only changes made at or after this time."), until = TimeOptions.Make("--until", "Shows only changes made up to this time.");
-        Option<string> prefix = new("--prefix") { Description = "Shows only names that begin with this text.", DefaultValueFactory = _ => "", HelpName = "text" };
-        Command audit = new("audit", "Lists who changed what and when, oldest first.") { ClusterCommands.Group, after, since, until, prefix, refusals };
+        Option<bool> rejections = new("--refusals")
+        {
+            Description = "Lists the requests that the contacted server has rejected since it started, instead of changes.",
+        };
+        Option<ReadTime?> since = TimeOptions.Make("--since", "Shows only changes made at or after this time."),
+            until = TimeOptions.Make("--until", "Shows only changes made up to this time.");
+        Option<string> prefix = new("--prefix")
+        {
+            Description = "Shows only names that begin with this text.",
+            DefaultValueFactory = _ => "",
+            HelpName = "text",
+        };
+        Command audit = new("audit", "Lists who changed what and when, oldest first.") { ClusterCommands.Group, after, since, until, prefix, rejections };
         audit.SetAction(async (parsed, cancelled) =>
         {
             using SiloApi api = Connection.OpenHttp(parsed);
-            if (parsed.GetValue(refusals))
+            if (parsed.GetValue(rejections))
             {
-                JsonObject answer = await api.GetAsync("/v1/audit/refusals", cancelled);
-                Write(parsed, [.. answer["refusals"]!.AsArray().Select(one => one!)],
-                    ["caller", "address", "what", "code", "count", "last"], one => [Text(one, "caller"), Text(one, "address"), Text(one, "what"), Text(one, "code"), Text(one, "count"), Text(one, "lastAt")]);
+                JsonObject response = await api.GetAsync("/v1/audit/refusals", cancelled);
+                Write(parsed, [.. response["refusals"]!.AsArray().Select(one => one!)],
+                    ["caller", "address", "what", "code", "count", "last"],
+                    one => [Text(one, "caller"), Text(one, "address"), Text(one, "what"), Text(one, "code"), Text(one, "count"), Text(one, "lastAt")]);
                 return ExitCode.Done;
             }
             await using CoordinatorClient client = Connection.Open(parsed);
-            int[] groups = parsed.GetValue(ClusterCommands.Group) is { } only ? [only] : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
+            int[] groups = parsed.GetValue(ClusterCommands.Group) is { } only
+                ? [only]
+                : [.. Enumerable.Range(0, await client.Cluster.CountGroupsAsync(cancelled))];
             List<JsonNode> changes = [];
             string filter = TimeOptions.Query("from", TimeOptions.Read(parsed, since)) + TimeOptions.Query("to", TimeOptions.Read(parsed, until))
                 + $"&prefix={Uri.EscapeDataString(parsed.GetRequiredValue(prefix))}";
             foreach (int group in groups)
             {
                 string path = string.Create(CultureInfo.InvariantCulture, $"/v1/audit?group={group}&limit=1000{filter}");
-                List<JsonNode> some = await api.ListAsync(path, "changes", change => change["number"]!.ToString(), parsed.GetValue(after).ToString(CultureInfo.InvariantCulture), cancelled);
+                List<JsonNode> some = await api.ListAsync(path, "changes", change => change["number"]!.ToString(),
+                    parsed.GetValue(after).ToString(CultureInfo.InvariantCulture), cancelled);
                 some.ForEach(change => change["group"] = group);
                 changes.AddRange(some);
             }
             Write(parsed, changes, ["group", "number", "time", "who", "from", "action", "name", "version"], change =>
             [
-                Text(change, "group"), Text(change, "number"), TimeText.OfJson(change["at"]), string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
+                Text(change, "group"), Text(change, "number"), TimeText.OfJson(change["at"]),
+                string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
                 Text(change, "address"), Text(change, "action"), Text(change, "name"), $"{Text(change, "oldVersion")} → {Text(change, "newVersion")}",
             ]);
             return ExitCode.Done;

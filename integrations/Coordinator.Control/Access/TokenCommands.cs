@@ -25,7 +25,8 @@ internal static class TokenCommands
             }
             Output.WriteTable(["id", "identity", "groups", "made", "by", "ends", "note"], tokens.Select(token => (IReadOnlyList<string>)
             [
-                token["tokenId"]!.ToString(), token["identity"]!.ToString(), Output.ListOf(token["groups"]), TimeText.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
+                token["tokenId"]!.ToString(), token["identity"]!.ToString(),
+                Output.ListOf(token["groups"]), TimeText.OfJson(token["createdAt"]), token["createdBy"]!.ToString(),
                 TimeText.OfJson(token["expiresAt"]), token["note"]!.ToString(),
             ]));
             return ExitCode.Done;
@@ -36,7 +37,12 @@ internal static class TokenCommands
     private static Command Create()
     {
         Argument<string> identity = new("identity") { Description = "The identity that the token represents, such as shop-api." };
-        Option<string[]> groups = new("--member-of") { Description = "The policy groups that the identity belongs to.", HelpName = "group", AllowMultipleArgumentsPerToken = true };
+        Option<string[]> groups = new("--member-of")
+        {
+            Description = "The policy groups that the identity belongs to.",
+            HelpName = "group",
+            AllowMultipleArgumentsPerToken = true,
+        };
         Option<TimeSpan?> expires = Durations.Option("--expires", "The token's lifetime. By default, it never expires.", "90d or 12h");
         Option<string?> note = new("--note") { Description = "A note that \"token ls\" displays.", HelpName = "text" };
         Command create = new("create", "Creates a token and prints it. The token cannot be displayed again.") { identity, groups, expires, note };
@@ -56,7 +62,9 @@ internal static class TokenCommands
                 Console.WriteLine(made.ToJsonString());
                 return ExitCode.Done;
             }
-            await Console.Error.WriteLineAsync($"Token {made["tokenId"]} for {parsed.GetValue(identity)}{(TimeText.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", valid until {end}" : "")}:");
+            await Console.Error.WriteLineAsync(
+                $"Token {made["tokenId"]} for "
+                + $"{parsed.GetValue(identity)}{(TimeText.OfJson(made["expiresAt"]) is { Length: > 0 } end ? $", valid until {end}" : "")}:");
             Console.WriteLine(made["token"]);
             return ExitCode.Done;
         });

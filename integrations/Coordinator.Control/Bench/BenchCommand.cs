@@ -13,8 +13,8 @@ namespace Coordinator.Control;
 /// </remarks>
 internal static class BenchCommand
 {
-    private const int ClientsMax = 100;
-    private const int SecondsMax = 30;
+    private const int MaxClients = 100;
+    private const int MaxSeconds = 30;
     private const int KeysOfClient = 10;
     private const int ValueBytes = 100;
 
@@ -22,7 +22,7 @@ internal static class BenchCommand
     /// The maximum number of writes in a benchmark. A cluster retains only the last 100,000 configuration revisions, so
     /// more writes would push out other users' history.
     /// </summary>
-    private const int PutsMax = 10_000;
+    private const int MaxPuts = 10_000;
 
     /// <summary>
     /// The duration of the unmeasured run before each benchmark. It keeps connection setup and JIT compilation out of
@@ -32,15 +32,28 @@ internal static class BenchCommand
 
     public static Command Build()
     {
-        Option<int> clients = new("--clients") { Description = $"The number of concurrent clients, 1 to {ClientsMax}.", HelpName = "number", DefaultValueFactory = _ => 8 };
-        Option<int> seconds = new("--seconds") { Description = $"The duration of each benchmark in seconds, 1 to {SecondsMax}.", HelpName = "number", DefaultValueFactory = _ => 3 };
+        Option<int> clients = new("--clients")
+        {
+            Description = $"The number of concurrent clients, 1 to {MaxClients}.",
+            HelpName = "number",
+            DefaultValueFactory = _ => 8,
+        };
+        Option<int> seconds = new("--seconds")
+        {
+            Description = $"The duration of each benchmark in seconds, 1 to {MaxSeconds}.",
+            HelpName = "number",
+            DefaultValueFactory = _ => 3,
+        };
         Option<bool> yes = new("--yes", "-y") { Description = "Skips the confirmation, even if the cluster is in use." };
-        Command bench = new("bench", "Benchmarks locks and configuration writes and reads, using temporary names. The load affects other users of the cluster.") { clients, seconds, yes };
+        Command bench =
+            new("bench",
+                "Benchmarks locks and configuration writes and reads, using temporary names. "
+                + "The load affects other users of the cluster.") { clients, seconds, yes };
         bench.SetAction(async (parsed, cancelled) =>
         {
-            int count = InRange("--clients", parsed.GetValue(clients), ClientsMax);
-            var duration = TimeSpan.FromSeconds(InRange("--seconds", parsed.GetValue(seconds), SecondsMax));
-            if (!parsed.GetValue(yes) && !await IsWelcomeAsync(parsed, cancelled))
+            int count = InRange("--clients", parsed.GetValue(clients), MaxClients);
+            var duration = TimeSpan.FromSeconds(InRange("--seconds", parsed.GetValue(seconds), MaxSeconds));
+            if (!parsed.GetValue(yes) && !await ConfirmLoadAsync(parsed, cancelled))
                 return ExitCode.No;
             List<BenchFigures> figures = await MeasureAsync(() => Connection.Open(parsed), count, duration, cancelled);
             if (Output.IsJson(parsed))
@@ -68,7 +81,7 @@ internal static class BenchCommand
             {
                 await using LockHandle held = await client.Locks.AcquireAsync($"{prefix}{number}", TimeSpan.Zero, stopping);
             }),
-            new("put", PutsMax, (client, number, i, stopping) => client.Configuration.PutAsync($"{prefix}{number}/{i % KeysOfClient}", value, bound, stopping)),
+            new("put", MaxPuts, (client, number, i, stopping) => client.Configuration.PutAsync($"{prefix}{number}/{i % KeysOfClient}", value, bound, stopping)),
             new("get", int.MaxValue, (client, number, i, stopping) => client.Configuration.GetAsync($"{prefix}{number}/{i % KeysOfClient}", null, stopping)),
         ];
         List<CoordinatorClient> clients = [.. Enumerable.Range(0, count).Select(_ => open())];
@@ -94,7 +107,7 @@ internal static class BenchCommand
     /// <summary>
     /// Asks for confirmation if other clients have sessions, because the benchmark would slow them down.
     /// </summary>
-    private static async Task<bool> IsWelcomeAsync(ParseResult parsed, CancellationToken cancelled)
+    private static async Task<bool> ConfirmLoadAsync(ParseResult parsed, CancellationToken cancelled)
     {
         string others;
         await using (CoordinatorClient client = Connection.Open(parsed))
@@ -104,7 +117,9 @@ internal static class BenchCommand
                 int sessions = await client.Sessions.ListAsync(cancelled).Take(1000).CountAsync(cancelled);
                 if (sessions == 0)
                     return true;
-                others = sessions == 1 ? "Another client is using this cluster" : $"{(sessions == 1000 ? "1000 or more" : sessions)} other clients are using this cluster";
+                others = sessions == 1
+                    ? "Another client is using this cluster"
+                    : $"{(sessions == 1000 ? "1000 or more" : sessions)} other clients are using this cluster";
             }
             catch (CoordinatorException e) when (e.Code == ErrorCodes.PermissionDenied)
             {

@@ -8,10 +8,10 @@ namespace Coordinator.Control;
 /// operations are limited, and failures are counted separately.
 /// </summary>
 /// <param name="run">Runs one operation, given the client, the client's index and the iteration number.</param>
-internal sealed class BenchLoad(string name, int operationsMax, Func<CoordinatorClient, int, int, CancellationToken, Task> run)
+internal sealed class BenchLoad(string name, int maxOperations, Func<CoordinatorClient, int, int, CancellationToken, Task> run)
 {
     /// <summary>A client stops after this many consecutive failures.</summary>
-    private const int FailuresMax = 10;
+    private const int MaxFailures = 10;
 
     private int _begun;
 
@@ -21,15 +21,17 @@ internal sealed class BenchLoad(string name, int operationsMax, Func<Coordinator
     {
         _begun = 0;
         long begun = Stopwatch.GetTimestamp();
-        Measured[] all = await Task.WhenAll(clients.Select((client, number) => Task.Run(() => RunAsync(client, number, begun, duration, cancelled), cancelled)));
-        return BenchFigures.Of(Name, [.. all.SelectMany(one => one.Latencies)], all.Sum(one => one.Failed), Stopwatch.GetElapsedTime(begun), all.Select(one => one.Failure).FirstOrDefault(one => one is not null));
+        Measured[] all =
+            await Task.WhenAll(clients.Select((client, number) => Task.Run(() => RunAsync(client, number, begun, duration, cancelled), cancelled)));
+        return BenchFigures.Of(Name, [.. all.SelectMany(one => one.Latencies)], all.Sum(one => one.Failed),
+            Stopwatch.GetElapsedTime(begun), all.Select(one => one.Failure).FirstOrDefault(one => one is not null));
     }
 
     private async Task<Measured> RunAsync(CoordinatorClient client, int number, long begun, TimeSpan duration, CancellationToken cancelled)
     {
         Measured measured = new();
         int failures = 0;
-        for (int i = 0; failures < FailuresMax && Stopwatch.GetElapsedTime(begun) < duration && Interlocked.Increment(ref _begun) <= operationsMax; i++)
+        for (int i = 0; failures < MaxFailures && Stopwatch.GetElapsedTime(begun) < duration && Interlocked.Increment(ref _begun) <= maxOperations; i++)
         {
             long started = Stopwatch.GetTimestamp();
             try

@@ -19,18 +19,23 @@ internal static class ClusterCommands
 
     public static Command Status()
     {
-        Command status = new("status", "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. Exits with code 1 if a group has no leader or cannot tolerate another failure.");
+        Command status =
+            new("status",
+                "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. "
+                + "Exits with code 1 if a group has no leader or cannot tolerate another failure.");
         status.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
-            JsonObject told = await ReadStatusAsync(parsed, cancelled);
+            JsonObject reported = await ReadStatusAsync(parsed, cancelled);
             if (Output.IsJson(parsed))
-                groups.ForEach(group => Output.WriteJson(JsonOf(group, told)));
+                groups.ForEach(group => Output.WriteJson(JsonOf(group, reported)));
             else
-                Write(groups, told);
+                Write(groups, reported);
             // A group with a single voter never tolerates a failure, so that is not reported as a problem.
-            return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1)) ? ExitCode.Done : ExitCode.No;
+            return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1))
+                ? ExitCode.Done
+                : ExitCode.No;
         });
         return status;
     }
@@ -82,8 +87,13 @@ internal static class ClusterCommands
 
     public static Command ConfirmUpgrade()
     {
-        Argument<int?> level = new("level") { Description = "The feature level. The default is the highest level that this version supports.", Arity = ArgumentArity.ZeroOrOne };
-        Command confirm = new("confirm-upgrade", "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
+        Argument<int?> level = new("level")
+        {
+            Description = "The feature level. The default is the highest level that this version supports.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        Command confirm = new("confirm-upgrade",
+            "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
         confirm.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -139,7 +149,9 @@ internal static class ClusterCommands
             ["group", "peer", "silo", .. hasDatabases ? ["database"] : Array.Empty<string>(), "state", "applied", "behind", ""],
             groups.SelectMany(group => group.Peers.Select(peer => (IReadOnlyList<string>)
             [
-                Number(group.Group), Number(peer.PeerId), PlaceOf(group, peer, status).Silo, .. hasDatabases ? [PlaceOf(group, peer, status).Database ?? ""] : Array.Empty<string>(),
+                Number(group.Group), Number(peer.PeerId), PlaceOf(group, peer, status).Silo, .. hasDatabases
+                    ? [PlaceOf(group, peer, status).Database ?? ""]
+                    : Array.Empty<string>(),
                 peer.IsVoter ? peer.State : $"{peer.State}, learner", Number(peer.AppliedIndex),
                 peer.State is "unknown" or "stopped" or "lost" ? "" : Number(Math.Max(0, group.CommitIndex - peer.AppliedIndex)), peer.Detail,
             ])));
@@ -173,7 +185,9 @@ internal static class ClusterCommands
         {
             string leader = group.LeaderPeerId is { } peer ? $"peer {peer} is the leader in term {group.Term}" : "no leader";
             Console.WriteLine(
-                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters are up to date, {group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} can fail; {group.Sessions} sessions; feature level {group.FeatureLevel}"
+                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters are up to date, "
+                + $"{group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} can fail; "
+                + $"{group.Sessions} sessions; feature level {group.FeatureLevel}"
                 + (group.PossibleFeatureLevel > group.FeatureLevel ? $", {group.PossibleFeatureLevel} can be confirmed" : ""));
         }
         if (groups.Max(group => group.GrantsHeldBackUntil) is { } until)

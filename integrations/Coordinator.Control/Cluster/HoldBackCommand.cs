@@ -11,16 +11,19 @@ namespace Coordinator.Control;
 internal static class HoldBackCommand
 {
     private const string Risk =
-        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
+        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. "
+        + "Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
 
     /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
     public static string Describe(DateTimeOffset until) =>
-        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
+        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before "
+        + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
 
     public static Command Build()
     {
         Option<bool> stopped = new("--former-holders-stopped") { Description = "Confirms that all clients that held locks before the restore have stopped." };
-        Command end = new("end-hold-back", $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
+        Command end = new("end-hold-back",
+            $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
         end.SetAction(async (parsed, cancelled) =>
         {
             if (!parsed.GetValue(stopped))
@@ -29,9 +32,10 @@ internal static class HoldBackCommand
             using SiloApi api = Connection.OpenHttp(parsed);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
             {
-                JsonObject answer = await api.AskAsync(
-                    HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
-                Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"Group {group.Group} is granting locks.");
+                JsonObject response = await api.AskAsync(
+                    HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
+                    new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
+                Console.WriteLine(Output.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
             }
             return ExitCode.Done;
         });

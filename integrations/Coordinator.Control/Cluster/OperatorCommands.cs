@@ -20,7 +20,11 @@ internal static class OperatorCommands
     public static Command Certificates()
     {
         Argument<string> folder = new("folder") { Description = "The folder that contains the certificate authority. It is created if it does not exist." };
-        Argument<string[]> names = new("name") { Description = "The servers' host names and addresses, in addition to this machine's.", Arity = ArgumentArity.ZeroOrMore };
+        Argument<string[]> names = new("name")
+        {
+            Description = "The servers' host names and addresses, in addition to this machine's.",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
         Command certificates = new("certificates", "Creates a certificate authority and a server certificate.") { folder, names };
         certificates.SetAction(async (parsed, _) =>
         {
@@ -40,7 +44,10 @@ internal static class OperatorCommands
         return certificates;
     }
 
-    public static Command Recover() => new("recover", "Inspects the surviving data after most databases are lost, and builds a snapshot from it. Run it on the machine that has the data.") { Plan(), Rebuild() };
+    public static Command Recover() =>
+        new("recover",
+            "Inspects the surviving data after most databases are lost, and builds a snapshot from it. "
+            + "Run it on the machine that has the data.") { Plan(), Rebuild() };
 
     private static Command Plan()
     {
@@ -63,7 +70,10 @@ internal static class OperatorCommands
     private static Command Rebuild()
     {
         RecoverOptions survivors = new(NoSilosMessage);
-        Argument<string> path = new("file") { Description = "The snapshot file to create, which a server can restore with --restore. With --all, the folder to create." };
+        Argument<string> path = new("file")
+        {
+            Description = "The snapshot file to create, which a server can restore with --restore. With --all, the folder to create.",
+        };
         Option<string?> yes = new("--yes") { Description = "The cluster id, as confirmation. If it is omitted, you are prompted for it.", HelpName = "id" };
         Command rebuild = new("rebuild", "Writes the surviving data to a new snapshot file. Data that only the lost peers had is discarded.") { path, yes };
         survivors.AddTo(rebuild, ClusterCommands.Group);
@@ -84,30 +94,33 @@ internal static class OperatorCommands
     {
         Argument<string> path = new("file") { Description = "The file to create. With --all, the folder to create." };
         Option<bool> all = new("--all") { Description = "Saves all groups, one file per group." };
-        Command save = new("save", "Downloads a group's complete state from a server that hosts one of its peers, and verifies the file.") { path, ClusterCommands.Group, all };
+        Command save = new("save",
+            "Downloads a group's complete state from a server that hosts one of its peers, and verifies the file.") { path, ClusterCommands.Group, all };
         save.SetAction(async (parsed, cancelled) =>
         {
             int? group = parsed.GetValue(ClusterCommands.Group);
             if (parsed.GetValue(all) && group is not null)
                 throw new ArgumentException("--all and --group cannot be used together.");
             CoordinatorClientOptions options = Connection.OptionsOf(parsed);
-            bool isAnswered = false;
+            bool isCompleted = false;
             for (int i = 0; ; i++)
             {
                 try
                 {
                     await SnapshotSaveCommand.SaveAsync(
-                        parsed.GetRequiredValue(path), parsed.GetValue(all) ? null : group ?? 0, options.Endpoints[i], options, cancelled, shows: !Output.IsJson(parsed));
+                        parsed.GetRequiredValue(path), parsed.GetValue(all)
+                            ? null
+                            : group ?? 0, options.Endpoints[i], options, cancelled, shows: !Output.IsJson(parsed));
                     if (Output.IsJson(parsed))
                         ShownSnapshot.Write(parsed.GetRequiredValue(path));
                     return ExitCode.Done;
                 }
                 catch (StartupException e) when (i + 1 < options.Endpoints.Count)
                 {
-                    isAnswered |= !IsSilence(e);
+                    isCompleted |= !IsUnresponsive(e);
                     await Console.Error.WriteLineAsync($"coordctl: {e.Message} Trying the next server.");
                 }
-                catch (StartupException e) when (!isAnswered && IsSilence(e))
+                catch (StartupException e) when (!isCompleted && IsUnresponsive(e))
                 {
                     throw new CoordinatorTimeoutException(e.Message);
                 }
@@ -132,7 +145,7 @@ internal static class OperatorCommands
     }
 
     /// <summary>Returns whether the server did not respond or stopped in the middle of its response.</summary>
-    private static bool IsSilence(StartupException problem) => problem.InnerException is HttpRequestException or OperationCanceledException;
+    private static bool IsUnresponsive(StartupException problem) => problem.InnerException is HttpRequestException or OperationCanceledException;
 
     private static string? GroupText(ParseResult parsed) => parsed.GetValue(ClusterCommands.Group)?.ToString(CultureInfo.InvariantCulture);
 }

@@ -16,7 +16,8 @@ internal static class PeerCommands
             List<GroupInfo> groups = await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled);
             JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, cancelled);
             if (Output.IsJson(parsed))
-                groups.ForEach(group => group.Peers.ToList().ForEach(peer => Output.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
+                groups.ForEach(group => group.Peers.ToList()
+                    .ForEach(peer => Output.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
             else
                 ClusterCommands.WritePeers(groups, status);
             return ExitCode.Done;
@@ -27,7 +28,12 @@ internal static class PeerCommands
     private static Command Add()
     {
         Option<bool> learner = new("--learner") { Description = "Adds the peer as a permanent learner, which replicates the log but never votes." };
-        Option<string?> silo = new("--silo", "--database") { Description = "The server that hosts the new peer, or its database in an Orleans cluster. The default is the location of the peer that it replaces.", HelpName = "name" };
+        Option<string?> silo = new("--silo", "--database")
+        {
+            Description =
+                "The server that hosts the new peer, or its database in an Orleans cluster. The default is the location of the peer that it replaces.",
+            HelpName = "name",
+        };
         Option<long?> replaces = new("--replaces") { Description = "The voter that the new peer replaces once it has caught up.", HelpName = "peer" };
         Command add = new("add", "Adds a peer to a group. The peer becomes a voter once it has caught up.") { ClusterCommands.Group, learner, silo, replaces };
         add.SetAction(async (parsed, cancelled) =>
@@ -38,7 +44,8 @@ internal static class PeerCommands
                 parsed.GetValue(learner), nonce: null, parsed.GetValue(silo), parsed.GetValue(replaces), group, cancelled);
             Console.WriteLine(Output.IsJson(parsed)
                 ? $"{{\"peer\":{peer}}}"
-                : $"peer {peer} has joined group {group} as a learner{(parsed.GetValue(learner) ? "" : "; run \"coordctl peers\" to see when it becomes a voter")}");
+                : $"peer {peer} has joined group {group} as a "
+                    + $"learner{(parsed.GetValue(learner) ? "" : "; run \"coordctl peers\" to see when it becomes a voter")}");
             return ExitCode.Done;
         });
         return add;

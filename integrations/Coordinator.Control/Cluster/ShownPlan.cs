@@ -19,7 +19,8 @@ internal sealed record ShownPlan(
     public static ShownPlan Of(RecoveryPlan plan) => new(
         plan.ClusterId, plan.Group, plan.HasQuorum, IdsOf(plan.Voters), IdsOf(plan.LostVoters), plan.CertainIndex, plan.Best.LastIndex, plan.LostCouldCommit,
         [.. plan.Survivors.Select(one => new ShownSurvivor(
-            one.Key.Peer.Value, one.Source, one == plan.Best, one.LastTerm.Value, one.FirstIndex, one.LastIndex, one.CommitIndex, plan.DroppedFrom(one), one.WentBack))],
+            one.Key.Peer.Value, one.Source, one == plan.Best,
+            one.LastTerm.Value, one.FirstIndex, one.LastIndex, one.CommitIndex, plan.DroppedFrom(one), one.WentBack))],
         [.. plan.Damaged.Select(one => new ShownDamage(one.Key.Peer.Value, one.Source, one.Why))]);
 
     private static long[] IdsOf(IReadOnlyList<PeerId> peers) => [.. peers.Select(peer => peer.Value)];

@@ -8,7 +8,7 @@ internal static class SiloTable
     /// <summary>
     /// The number of characters of a commit hash that are shown, which is enough to identify the commit.
     /// </summary>
-    private const int CommitMax = 8;
+    private const int MaxCommit = 8;
 
     public static void Write(JsonObject status)
     {
@@ -17,7 +17,8 @@ internal static class SiloTable
         if (silos.Length == 0 && status["program"] is not null)
             Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
-            Output.WriteTable(["silo", "url", "link", "program"], silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
+            Output.WriteTable(["silo", "url", "link", "program"],
+                silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
         foreach (string warning in WarningsOf(status))
             Console.WriteLine(Output.Printable(warning));
     }
@@ -28,16 +29,16 @@ internal static class SiloTable
     /// </summary>
     internal static IEnumerable<string> WarningsOf(JsonObject status)
     {
-        JsonNode[] telling = [.. status["silos"]?.AsArray().Select(silo => silo!).Where(silo => silo["warnings"] is not null) ?? []];
-        return telling.Length == 0 ? WarningsOf("", status) : telling.SelectMany(silo => WarningsOf($"{silo["silo"]}: ", silo));
+        JsonNode[] reporting = [.. status["silos"]?.AsArray().Select(silo => silo!).Where(silo => silo["warnings"] is not null) ?? []];
+        return reporting.Length == 0 ? WarningsOf("", status) : reporting.SelectMany(silo => WarningsOf($"{silo["silo"]}: ", silo));
     }
 
-    private static IEnumerable<string> WarningsOf(string silo, JsonNode told) =>
-        (told["warnings"]?.AsArray() ?? []).Select(warning => $"{silo}{warning!["code"]}: {warning["detail"]}");
+    private static IEnumerable<string> WarningsOf(string silo, JsonNode reported) =>
+        (reported["warnings"]?.AsArray() ?? []).Select(warning => $"{silo}{warning!["code"]}: {warning["detail"]}");
 
-    private static string ProgramOf(JsonNode told)
+    private static string ProgramOf(JsonNode reported)
     {
-        string[] parts = $"{told["program"]}".Split('+', 2);
-        return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(CommitMax, commit.Length)]}" : parts[0];
+        string[] parts = $"{reported["program"]}".Split('+', 2);
+        return parts is [var version, var commit] ? $"{version}+{commit[..Math.Min(MaxCommit, commit.Length)]}" : parts[0];
     }
 }

@@ -61,7 +61,7 @@ internal static class CompletionCommand
     /// Builds the hidden command that the shell completion scripts call. It prints the completions for a position in
     /// the command line, one per line.
     /// </summary>
-    public static Command BuildAnswer(RootCommand root)
+    public static Command BuildResponse(RootCommand root)
     {
         Argument<int> place = new("place");
         Argument<string> line = new("line");

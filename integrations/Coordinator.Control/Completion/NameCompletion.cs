@@ -6,9 +6,9 @@ namespace Coordinator.Control;
 /// <summary>Provides names from the cluster for shell completion.</summary>
 internal static class NameCompletion
 {
-    private const int NamesMax = 100;
+    private const int MaxNames = 100;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     public static IEnumerable<CompletionItem> Keys(CompletionContext context) => Read(context, KeysAsync);
 
@@ -19,17 +19,18 @@ internal static class NameCompletion
 
     // System.CommandLine also requests completions when it generates help, with a different context type. Return no
     // names in that case, so that the help does not depend on the cluster.
-    private static IEnumerable<CompletionItem> Read(CompletionContext context, Func<CoordinatorClient, string, CancellationToken, IAsyncEnumerable<string>> names) =>
+    private static IEnumerable<CompletionItem> Read(
+        CompletionContext context, Func<CoordinatorClient, string, CancellationToken, IAsyncEnumerable<string>> names) =>
         context is TextCompletionContext ? ReadAsync(context, names).GetAwaiter().GetResult().Select(name => new CompletionItem(name)) : [];
 
     private static async Task<List<string>> ReadAsync(
         CompletionContext context, Func<CoordinatorClient, string, CancellationToken, IAsyncEnumerable<string>> names)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         try
         {
             await using CoordinatorClient client = Connection.Open(context.ParseResult);
-            return await names(client, context.WordToComplete, patience.Token).Take(NamesMax).ToListAsync(patience.Token);
+            return await names(client, context.WordToComplete, timeout.Token).Take(MaxNames).ToListAsync(timeout.Token);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException or OperationCanceledException or ArgumentException or IOException)
         {

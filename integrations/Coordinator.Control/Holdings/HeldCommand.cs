@@ -27,10 +27,18 @@ internal static class HeldCommand
 
     public static Command Build()
     {
-        Argument<string> name = new("name") { DefaultValueFactory = _ => "", Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.", CompletionSources = { NameCompletion.Holdings } };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows the holders at this time."), since = TimeOptions.Make("--since", "Shows the holders since this time."), until = TimeOptions.Make("--until", "Shows the holders up to this time.");
+        Argument<string> name = new("name")
+        {
+            DefaultValueFactory = _ => "",
+            Description = "The lock, semaphore, election or lease. By default, the past holders of all resources are shown.",
+            CompletionSources = { NameCompletion.Holdings },
+        };
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows the holders at this time."), since = TimeOptions.Make("--since",
+            "Shows the holders since this time."), until = TimeOptions.Make("--until", "Shows the holders up to this time.");
         Option<HoldingKind?> kind = new("--kind") { Description = "Shows only this kind of resource.", HelpName = "lock|semaphore|election|lease" };
-        Command held = new("held", "Shows who held a lock or other resource, for which period, and why each hold ended, most recent first. Exits with code 1 if no holder is recorded.") { name, at, since, until, kind, ClusterCommands.Group };
+        Command held =
+            new("held", "Shows who held a lock or other resource, for which period, and why each hold ended, most recent first. "
+                + "Exits with code 1 if no holder is recorded.") { name, at, since, until, kind, ClusterCommands.Group };
         held.SetAction(async (parsed, cancelled) =>
         {
             if (parsed.GetValue(at) is not null && (parsed.GetValue(since) ?? parsed.GetValue(until)) is not null)
@@ -38,7 +46,8 @@ internal static class HeldCommand
             string wanted = parsed.GetRequiredValue(name);
             string filter = (wanted.Length > 0 ? $"&name={Uri.EscapeDataString(wanted)}" : "")
                 + (parsed.GetValue(kind) is { } one ? $"&kind={one.ToString().ToLowerInvariant()}" : "")
-                + TimeOptions.Query("at", TimeOptions.Read(parsed, at)) + TimeOptions.Query("from", TimeOptions.Read(parsed, since)) + TimeOptions.Query("to", TimeOptions.Read(parsed, until));
+                + TimeOptions.Query("at", TimeOptions.Read(parsed, at)) + TimeOptions.Query("from", TimeOptions.Read(parsed, since))
+                + TimeOptions.Query("to", TimeOptions.Read(parsed, until));
             await using CoordinatorClient client = Connection.Open(parsed);
             using SiloApi api = Connection.OpenHttp(parsed);
             int[] groups = wanted.Length > 0 ? [await client.Cluster.GroupOfAsync(wanted, cancelled)]

@@ -103,7 +103,8 @@ internal static class HeldProcess
             if (signals.Received > received && left.Count > 0)
             {
                 received = signals.Received;
-                Console.Error.WriteLine($"coordctl: waiting for these processes to exit before releasing the lock: {string.Join(", ", left.Select(one => one.Id))}.");
+                Console.Error.WriteLine(
+                    $"coordctl: waiting for these processes to exit before releasing the lock: {string.Join(", ", left.Select(one => one.Id))}.");
             }
         }
     }

@@ -10,7 +10,11 @@ namespace Coordinator.Control;
 /// </summary>
 internal static class HoldingCommands
 {
-    private static readonly Option<HoldingKind?> Kind = new("--kind") { Description = "Applies only to this kind of resource.", HelpName = "lock|semaphore|election|lease" };
+    private static readonly Option<HoldingKind?> Kind = new("--kind")
+    {
+        Description = "Applies only to this kind of resource.",
+        HelpName = "lock|semaphore|election|lease",
+    };
 
     public static Command Why()
     {
@@ -68,7 +72,8 @@ internal static class HoldingCommands
         (holdings, name, reason, token, cancelled) => holdings.RequestReleaseAsync(name, reason, token, cancelled));
 
     public static Command ForceRelease() => End(
-        "force-release", "Takes a lock or other resource away from its holders. They may keep running, and only fencing tokens stop their writes.", isForced: true,
+        "force-release",
+        "Takes a lock or other resource away from its holders. They may keep running, and only fencing tokens stop their writes.", isForced: true,
         (holdings, name, reason, token, cancelled) => holdings.ForceReleaseAsync(name, reason, token, cancelled));
 
     private static Command End(
@@ -76,7 +81,11 @@ internal static class HoldingCommands
     {
         Argument<string> name = new("name") { CompletionSources = { NameCompletion.Holdings } };
         Option<string> reason = new("--reason") { Description = "The reason, which is recorded and shown to the holders.", Required = true };
-        Option<long?> token = new("--token") { Description = "The fencing token of the holder to release. By default, all holders of the resource are released.", HelpName = "number" };
+        Option<long?> token = new("--token")
+        {
+            Description = "The fencing token of the holder to release. By default, all holders of the resource are released.",
+            HelpName = "number",
+        };
         Command command = new(verb, description) { name, reason, token, Kind };
         command.SetAction(async (parsed, cancelled) =>
         {
@@ -120,7 +129,8 @@ internal static class HoldingCommands
             : null;
 
         async Task<List<HoldingKind>> ReadAsync(CoordinatorHoldings holdings) =>
-            await holdings.DescribeAsync(name, cancelled) is { } description && (description.Holders.Count > 0 || description.Delay > TimeSpan.Zero) ? [description.Kind] : [];
+            await holdings.DescribeAsync(name, cancelled) is { } description
+                && (description.Holders.Count > 0 || description.Delay > TimeSpan.Zero) ? [description.Kind] : [];
     }
 
     /// <summary>
@@ -202,7 +212,8 @@ internal static class HoldingCommands
         return description.Holders.Select((holder, i) => (IReadOnlyList<string>)
         [
             // Omit the session id if the session has descriptive metadata. The "why" command shows both.
-            description.Name, kind, WhoOf(holder.SessionMetadata, holder.Label, holder.SessionMetadata.Length > 0 ? 0 : holder.SessionId), Durations.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
+            description.Name, kind, WhoOf(holder.SessionMetadata, holder.Label, holder.SessionMetadata.Length > 0 ? 0 : holder.SessionId),
+            Durations.Format(holder.Held), holder.FencingToken.ToString(CultureInfo.InvariantCulture),
             i == 0 ? waiting : "",
         ]);
     }

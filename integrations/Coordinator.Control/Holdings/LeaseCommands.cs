@@ -15,13 +15,18 @@ internal static class LeaseCommands
 
     private static readonly Argument<long> Token = new("token") { Description = "The fencing token that \"lease acquire\" printed." };
 
-    public static Command Build() => new("lease", "Manages leases, which stay held for a limited time without a running process.") { Acquire(), Renew(), Release() };
+    public static Command Build() =>
+        new("lease", "Manages leases, which stay held for a limited time without a running process.") { Acquire(), Renew(), Release() };
 
     private static Command Acquire()
     {
         Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long the lease lasts unless it is renewed.");
         ttl.Required = true;
-        Option<string> owner = new("--owner") { Description = "The owner name that other clients see.", DefaultValueFactory = _ => $"{Environment.UserName}@{Environment.MachineName}" };
+        Option<string> owner = new("--owner")
+        {
+            Description = "The owner name that other clients see.",
+            DefaultValueFactory = _ => $"{Environment.UserName}@{Environment.MachineName}",
+        };
         Command acquire = new("acquire", "Acquires a lease and prints its fencing token. Exits with code 1 if the lease is already held.") { Name, ttl, owner };
         acquire.SetAction(async (parsed, cancelled) =>
         {

@@ -55,11 +55,11 @@ internal sealed class ListedFamily : UnixFamily
                 RedirectStandardOutput = true,
                 Environment = { ["LC_ALL"] = "C" },
             })!;
-            string answer = ps.StandardOutput.ReadToEnd();
+            string response = ps.StandardOutput.ReadToEnd();
             ps.WaitForExit();
             // Retry if ps was killed, because Ctrl-C in the terminal reaches it too.
             if (ps.ExitCode <= EndedBySignal)
-                return answer;
+                return response;
         }
     }
 }

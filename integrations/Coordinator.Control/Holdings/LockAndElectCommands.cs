@@ -21,10 +21,20 @@ internal static class LockAndElectCommands
     {
         Held held = new();
         Option<bool> shared = new("--shared") { Description = "Runs concurrently with other --shared commands. A command without --shared runs alone." };
-        Option<int?> limit = new("--limit") { Description = "Uses a semaphore instead of a lock, and allows this many commands at a time.", HelpName = "number" };
-        Option<TimeSpan?> atLeast = Durations.Option("--at-least", "The minimum time to hold the lock, even if the command exits sooner. Use it when several machines start a task together and only one should run it. With this option, --wait defaults to 0.");
+        Option<int?> limit = new("--limit")
+        {
+            Description = "Uses a semaphore instead of a lock, and allows this many commands at a time.",
+            HelpName = "number",
+        };
+        Option<TimeSpan?> atLeast = Durations.Option("--at-least",
+            "The minimum time to hold the lock, even if the command exits sooner. "
+            + "Use it when several machines start a task together and only one should run it. With this option, --wait defaults to 0.");
         Command command = new(
-            Lock, $"Runs a command while holding a lock, and kills the command if the lock is lost. The command's environment contains {NameVariable}, {FencingTokenVariable} and {FencingFloorVariable}. To stop it from another terminal or program, send SIGTERM. SIGINT is treated as Ctrl-C, which the command is assumed to have received already. Exit codes: the command's own; 124: not acquired in time; 125: not run; 127: command not found; 137: the lock was lost.")
+            Lock, $"Runs a command while holding a lock, and kills the command if the lock is lost. "
+                + $"The command's environment contains {NameVariable}, {FencingTokenVariable} and {FencingFloorVariable}. "
+                + $"To stop it from another terminal or program, send SIGTERM. SIGINT is treated as Ctrl-C, which the command "
+                + $"is assumed to have received already. Exit codes: the command's own; 124: not acquired in time; 125: "
+                + $"not run; 127: command not found; 137: the lock was lost.")
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, shared, limit, atLeast,
         };
@@ -33,7 +43,9 @@ internal static class LockAndElectCommands
             string name = parsed.GetRequiredValue(held.Name);
             options = options with { AtLeastFor = parsed.GetValue(atLeast) ?? TimeSpan.Zero };
             if (parsed.GetValue(limit) is { } permits)
-                return parsed.GetValue(shared) ? throw new ArgumentException("--shared and --limit cannot be used together.") : await client.Semaphores.AcquireAsync(name, permits, 1, options, cancelled);
+                return parsed.GetValue(shared)
+                    ? throw new ArgumentException("--shared and --limit cannot be used together.")
+                    : await client.Semaphores.AcquireAsync(name, permits, 1, options, cancelled);
             return parsed.GetValue(shared)
                 ? await client.ReaderWriterLocks.AcquireReadLockAsync(name, options, cancelled)
                 : await client.Locks.AcquireAsync(name, options, cancelled);
@@ -44,8 +56,14 @@ internal static class LockAndElectCommands
     public static Command BuildElect(Signals signals)
     {
         Held held = new();
-        Option<string> value = new("--value") { Description = "The value that the leader publishes, such as its address.", DefaultValueFactory = _ => Environment.MachineName };
-        Command command = new(Elect, "Campaigns in an election, runs a command while it is the leader, and kills the command if leadership is lost. The environment and exit codes are the same as for lock.")
+        Option<string> value = new("--value")
+        {
+            Description = "The value that the leader publishes, such as its address.",
+            DefaultValueFactory = _ => Environment.MachineName,
+        };
+        Command command =
+            new(Elect, "Campaigns in an election, runs a command while it is the leader, and kills the command if leadership is lost. "
+                + "The environment and exit codes are the same as for lock.")
         {
             held.Name, held.CommandLine, held.Wait, held.Ttl, held.Label, value,
         };
@@ -67,11 +85,11 @@ internal static class LockAndElectCommands
         if (code is null)
             handle.LeaveUnused();
         if (code == ExitCode.Killed && handle.LostToken.IsCancellationRequested)
-            await TellLostAsync(whyLost);
+            await ReportLossAsync(whyLost);
         return code ?? ExitCode.NotFound;
     }
 
-    public static Task TellLostAsync(LossReason why) =>
+    public static Task ReportLossAsync(LossReason why) =>
         Console.Error.WriteLineAsync($"coordctl: the lock or leadership was lost, so the command was killed. {why.Text}".TrimEnd());
 
     /// <summary>
@@ -117,11 +135,17 @@ internal static class LockAndElectCommands
             Arity = ArgumentArity.OneOrMore,
         };
 
-        public Option<TimeSpan?> Wait { get; } = Durations.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
+        public Option<TimeSpan?> Wait { get; } =
+            Durations.Option("--wait", "How long to wait for the lock or leadership. 0 tries once. By default, there is no limit.");
 
-        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl", "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds.");
+        public Option<TimeSpan?> Ttl { get; } = Durations.Option("--ttl",
+            "How long the lock or leadership stays held if this machine loses its connection. The default is 10 seconds.");
 
-        public Option<string> Label { get; } = new("--label") { Description = "A label that waiting clients see. The default is the command's name.", DefaultValueFactory = _ => "" };
+        public Option<string> Label { get; } = new("--label")
+        {
+            Description = "A label that waiting clients see. The default is the command's name.",
+            DefaultValueFactory = _ => "",
+        };
 
         public AcquireOptions OptionsOf(ParseResult parsed, TimeSpan wait) => new()
         {

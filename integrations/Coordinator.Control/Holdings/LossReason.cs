@@ -13,14 +13,14 @@ internal sealed class LossReason : ILoggerFactory, ILogger
     private const int SessionLost = 4012;
     private const int HoldingLost = 4020;
 
-    private volatile string? _trouble;
+    private volatile string? _problem;
     private volatile string? _loss;
 
     /// <summary>
     /// The reason for the loss. This is the first connection error if the cluster became unreachable, and otherwise the
     /// client's log message about the loss. Empty if the reason is unknown.
     /// </summary>
-    public string Text => _trouble ?? _loss ?? "";
+    public string Text => _problem ?? _loss ?? "";
 
     public ILogger CreateLogger(string categoryName) => this;
 
@@ -35,10 +35,10 @@ internal sealed class LossReason : ILoggerFactory, ILogger
         switch (eventId.Id)
         {
             case Connected:
-                _trouble = null;
+                _problem = null;
                 break;
             case NotConnected:
-                _trouble ??= formatter(state, exception);
+                _problem ??= formatter(state, exception);
                 break;
             case SessionLost or HoldingLost:
                 _loss = formatter(state, exception);

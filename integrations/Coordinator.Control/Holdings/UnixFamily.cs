@@ -13,18 +13,19 @@ internal abstract class UnixFamily : ProcessFamily
         IReadOnlyList<ListedProcess> all = List();
         ILookup<int, ListedProcess> children = all.ToLookup(one => one.Parent);
         int session = SessionOf(0);
-        HashSet<ListedProcess> found = [.. all.Where(one => one.Parent == command || known.Contains(one.Process) || IsOrphanOf(command, one)).Where(IsOfThem)];
+        HashSet<ListedProcess> found =
+            [.. all.Where(one => one.Parent == command || known.Contains(one.Process) || IsOrphanOf(command, one)).Where(IsFamilyMember)];
         Queue<ListedProcess> parents = new(found);
         while (parents.TryDequeue(out ListedProcess? parent))
         {
-            foreach (ListedProcess child in children[parent.Process.Id].Where(IsOfThem).Where(found.Add))
+            foreach (ListedProcess child in children[parent.Process.Id].Where(IsFamilyMember).Where(found.Add))
                 parents.Enqueue(child);
         }
         return [.. found.Where(one => !one.HasEnded).Select(one => one.Process)];
 
         // A descendant must be in coordctl's Unix session or, if the child process started its own session, in that
         // session.
-        bool IsOfThem(ListedProcess one) => one.Process.Id != command && SessionOf(one.Process.Id) is var its && (its == session || its == command);
+        bool IsFamilyMember(ListedProcess one) => one.Process.Id != command && SessionOf(one.Process.Id) is var its && (its == session || its == command);
     }
 
     public sealed override bool IsInOwnGroup(int process) => GroupOf(process) == GroupOf(0);

@@ -42,5 +42,5 @@ internal static class VisibleHoldings
     /// Returns whether the error means a missing permission. An anonymous caller gets Unauthenticated instead of
     /// PermissionDenied.
     /// </summary>
-    public static bool IsHidden(CoordinatorException refusal) => refusal.Code is ErrorCodes.PermissionDenied or ErrorCodes.Unauthenticated;
+    public static bool IsHidden(CoordinatorException rejection) => rejection.Code is ErrorCodes.PermissionDenied or ErrorCodes.Unauthenticated;
 }

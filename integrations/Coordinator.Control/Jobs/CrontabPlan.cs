@@ -12,7 +12,7 @@ internal static class CrontabPlan
     /// The number of times that a run can be lost before it is no longer restarted. The limit keeps a run that crashes
     /// its machine from crashing every machine in turn.
     /// </summary>
-    public const int LossesMax = 3;
+    public const int MaxLosses = 3;
 
     /// <summary>Returns the next step for this invocation of coordctl.</summary>
     /// <param name="dueUnixMs">The due time of the job run that this invocation was started for.</param>
@@ -39,8 +39,8 @@ internal static class CrontabPlan
             return new CrontabStep.Start(dueUnixMs, Attempt: 1, Failures: 0);
         if (pending is null)
             return new CrontabStep.End(Describe(job));
-        if (job.Runs.Count(run => run.DueUnixMs == pending.DueUnixMs && run.Outcome == RunOutcome.Lost) >= LossesMax)
-            return new CrontabStep.End($"{Describe(job)} The run was lost {LossesMax} times and will not be restarted.") { IsTrouble = true };
+        if (job.Runs.Count(run => run.DueUnixMs == pending.DueUnixMs && run.Outcome == RunOutcome.Lost) >= MaxLosses)
+            return new CrontabStep.End($"{Describe(job)} The run was lost {MaxLosses} times and will not be restarted.") { IsProblem = true };
         if (pending.WaitUs == 0)
             return new CrontabStep.Start(pending.DueUnixMs, pending.Attempt, pending.Failures);
         TimeSpan wait = TimeSpan.FromMicroseconds(pending.WaitUs);
@@ -75,6 +75,6 @@ internal abstract record CrontabStep
     public sealed record End(string Reason) : CrontabStep
     {
         /// <summary>Whether the outcome needs an operator's attention.</summary>
-        public bool IsTrouble { get; init; }
+        public bool IsProblem { get; init; }
     }
 }

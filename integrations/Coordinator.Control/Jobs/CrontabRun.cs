@@ -14,10 +14,10 @@ namespace Coordinator.Control;
 /// </remarks>
 /// <param name="time">This machine's clock.</param>
 /// <param name="execute">Runs the job's command and returns its result.</param>
-/// <param name="tell">Prints a message for the user.</param>
+/// <param name="report">Prints a message for the user.</param>
 internal sealed class CrontabRun(
     CoordinatorClient client, string name, JobSchedule schedule, CrontabOptions options, TimeProvider time,
-    Func<JobRun, int, Task<CrontabResult>> execute, Action<string> tell)
+    Func<JobRun, int, Task<CrontabResult>> execute, Action<string> report)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
@@ -25,13 +25,13 @@ internal sealed class CrontabRun(
     /// How long to wait for a run to become due by the cluster's clock before warning that this machine's clock is
     /// ahead. Synchronized clocks never differ this much.
     /// </summary>
-    private static readonly TimeSpan EarlyMax = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan MaxEarly = TimeSpan.FromMinutes(3);
 
-    private static readonly TimeSpan PatienceMax = TimeSpan.FromDays(30);
+    private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(30);
 
     private readonly DateTimeOffset _began = time.GetUtcNow();
-    private string? _trouble;
-    private bool _isToldEarly;
+    private string? _problem;
+    private bool _isReportedEarly;
 
     /// <summary>Runs the job's command on this machine, unless another machine starts the run first.</summary>
     /// <returns>The exit code for coordctl.</returns>
@@ -50,9 +50,9 @@ internal sealed class CrontabRun(
                 switch (CrontabPlan.Next(job, dueMs, stays: code is not null || options.IsAgainIfLost))
                 {
                     case CrontabStep.End end:
-                        if (code is null && (end.IsTrouble || options.IsVerbose))
-                            tell($"{name}: {end.Reason}");
-                        return code ?? (end.IsTrouble ? ExitCode.NotRun : ExitCode.Done);
+                        if (code is null && (end.IsProblem || options.IsVerbose))
+                            report($"{name}: {end.Reason}");
+                        return code ?? (end.IsProblem ? ExitCode.NotRun : ExitCode.Done);
                     case CrontabStep.Wait wait:
                         await Task.Delay(wait.Time < LookInterval ? wait.Time.Value + TimeSpan.FromMilliseconds(1) : LookInterval, time, stopping);
                         break;
@@ -73,7 +73,8 @@ internal sealed class CrontabRun(
         // the retry.
         catch (Exception e) when (code is not null && e is OperationCanceledException or CoordinatorException or TimeoutException)
         {
-            tell($"{name}: the run will not be retried on this machine. {(e is OperationCanceledException ? "The wait was interrupted by a signal." : e.Message)}");
+            report($"{name}: the run will not be retried on this machine. "
+                + $"{(e is OperationCanceledException ? "The wait was interrupted by a signal." : e.Message)}");
             return code.Value;
         }
     }
@@ -93,15 +94,15 @@ internal sealed class CrontabRun(
         }
         await run.EndAsync(result);
         TimeSpan left = (next ?? DateTimeOffset.MaxValue) - time.GetUtcNow();
-        using CancellationTokenSource over = new(TimeSpan.FromTicks(Math.Clamp(left.Ticks, 0, PatienceMax.Ticks)), time);
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(over.Token, stopping);
-        Task told = run.ToldAsync(patience.Token);
-        await told.WaitAsync(LookInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!told.IsCompleted)
-            tell($"{name}: the cluster has not recorded the run's result yet. Waiting for the cluster to become available.");
-        await told.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (told.IsCanceled)
-            tell($"{name}: the run's result could not be reported to the cluster, so the run counts as lost.");
+        using CancellationTokenSource over = new(TimeSpan.FromTicks(Math.Clamp(left.Ticks, 0, MaxTimeout.Ticks)), time);
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(over.Token, stopping);
+        Task reported = run.WaitUntilReportedAsync(timeout.Token);
+        await reported.WaitAsync(LookInterval, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!reported.IsCompleted)
+            report($"{name}: the cluster has not recorded the run's result yet. Waiting for the cluster to become available.");
+        await reported.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (reported.IsCanceled)
+            report($"{name}: the run's result could not be reported to the cluster, so the run counts as lost.");
     }
 
     /// <summary>Tries to start the run.</summary>
@@ -126,10 +127,11 @@ internal sealed class CrontabRun(
         }
         catch (CoordinatorException e) when (e.Code == ErrorCode.RunNotDue)
         {
-            if (!_isToldEarly && time.GetUtcNow() - _began > EarlyMax)
+            if (!_isReportedEarly && time.GetUtcNow() - _began > MaxEarly)
             {
-                _isToldEarly = true;
-                tell($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock, so this machine's clock is ahead. Waiting.");
+                _isReportedEarly = true;
+                report($"{name}: the run for {scheduledFor:yyyy-MM-dd HH:mm} is not due yet by the cluster's clock, "
+                    + $"so this machine's clock is ahead. Waiting.");
             }
             await Task.Delay(LookInterval, time, stopping);
             return null;
@@ -166,12 +168,14 @@ internal sealed class CrontabRun(
         }
     }
 
-    private async Task<CoordinatorException> ExplainAsync(CoordinatorException refusal, CancellationToken stopping)
+    private async Task<CoordinatorException> ExplainAsync(CoordinatorException rejection, CancellationToken stopping)
     {
         JobInfo? job = await client.Jobs.ReadAsync(name, stopping);
         return new CoordinatorException(
-            refusal.Code,
-            $"The schedule of {name} was changed from \"{schedule.Text}\" to \"{job?.Schedule}\" at {TimeText.Format(DateTimeOffset.FromUnixTimeMilliseconds(job?.ScheduleSinceUnixMs ?? 0))}. Update this machine's crontab, or restore this schedule with --restore.");
+            rejection.Code,
+            $"The schedule of {name} was changed from \"{schedule.Text}\" to \"{job?.Schedule}\" at "
+            + $"{TimeText.Format(DateTimeOffset.FromUnixTimeMilliseconds(job?.ScheduleSinceUnixMs ?? 0))}. "
+            + $"Update this machine's crontab, or restore this schedule with --restore.");
     }
 
     /// <summary>Requests a manual run.</summary>
@@ -199,7 +203,7 @@ internal sealed class CrontabRun(
     }
 
     private async Task<JobInfo> ReadAsync(DateTimeOffset? next, CancellationToken stopping) =>
-        await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw Refusal.Of(ErrorCode.JobNotFound, "");
+        await TryAsync(next, () => client.Jobs.ReadAsync(name, stopping), stopping) ?? throw Rejection.Of(ErrorCode.JobNotFound, "");
 
     /// <summary>
     /// Waits briefly after the job's lock could not be acquired, for example because its last holder has just died.
@@ -209,7 +213,8 @@ internal sealed class CrontabRun(
     {
         HoldingDescription? held = await client.Locks.DescribeAsync(name, stopping);
         if (held is { Holders: [var holder, ..] } && (await client.Jobs.ReadAsync(name, stopping))?.Run is null)
-            throw new LockNotAcquiredException(name, $"Cannot run {name}: {holder.SessionMetadata} holds the lock of that name for something other than a run.", held);
+            throw new LockNotAcquiredException(name,
+                $"Cannot run {name}: {holder.SessionMetadata} holds the lock of that name for something other than a run.", held);
         await Task.Delay(LookInterval, time, stopping);
     }
 
@@ -228,9 +233,9 @@ internal sealed class CrontabRun(
             // All of these requests are safe to retry.
             catch (Exception e) when (e is CoordinatorTimeoutException or CoordinatorOutcomeUnknownException && (next is null || time.GetUtcNow() < next))
             {
-                if (e.Message != _trouble)
-                    tell($"{e.Message} Retrying.");
-                _trouble = e.Message;
+                if (e.Message != _problem)
+                    report($"{e.Message} Retrying.");
+                _problem = e.Message;
                 await Task.Delay(LookInterval, time, stopping);
             }
         }

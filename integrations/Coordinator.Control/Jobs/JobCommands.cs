@@ -31,9 +31,12 @@ internal static class JobCommands
         JobRunCommand.Build(signals),
         Show(),
         RunNow(),
-        Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.", (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
-        Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.", (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
-        Change("remove", "Removes the job and its run history. Fails if an application instance still registers the job.", (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
+        Change("pause", "Stops starting runs until the job is resumed. A run in progress continues.",
+            (jobs, name, cancelled) => jobs.PauseAsync(name, cancelled)),
+        Change("resume", "Resumes the job's schedule. Runs that were due during the pause are skipped.",
+            (jobs, name, cancelled) => jobs.ResumeAsync(name, cancelled)),
+        Change("remove", "Removes the job and its run history. Fails if an application instance still registers the job.",
+            (jobs, name, cancelled) => jobs.RemoveAsync(name, cancelled)),
     };
 
     private static Command Show()
@@ -43,7 +46,7 @@ internal static class JobCommands
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             if (await client.Jobs.GetAsync(parsed.GetRequiredValue(Name), cancelled) is not { } job)
-                return await TellMissingAsync(parsed);
+                return await ReportMissingAsync(parsed);
             if (Output.IsJson(parsed))
                 Output.WriteJson(job);
             else
@@ -62,10 +65,11 @@ internal static class JobCommands
             string name = parsed.GetRequiredValue(Name);
             if (await client.Jobs.GetAsync(name, cancelled) is { InstanceCount: 0 })
             {
-                await Console.Error.WriteLineAsync($"coordctl: no instance is available to run {name}. If the job is in a crontab, run its command line with --now.");
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: no instance is available to run {name}. If the job is in a crontab, run its command line with --now.");
                 return ExitCode.No;
             }
-            return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await TellMissingAsync(parsed);
+            return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await ReportMissingAsync(parsed);
         });
         return run;
     }
@@ -76,12 +80,12 @@ internal static class JobCommands
         command.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await TellMissingAsync(parsed);
+            return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(parsed);
         });
         return command;
     }
 
-    private static async Task<int> TellMissingAsync(ParseResult parsed)
+    private static async Task<int> ReportMissingAsync(ParseResult parsed)
     {
         await Console.Error.WriteLineAsync($"coordctl: job {parsed.GetValue(Name)} does not exist.");
         return ExitCode.No;
@@ -100,7 +104,8 @@ internal static class JobCommands
         {
             Output.WriteTable(["due", "attempt", "outcome", "took", "where", "message"], job.Runs.Select(past => (IReadOnlyList<string>)
             [
-                TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}", OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
+                TimeText.Format(past.ScheduledFor), $"{past.Attempt}{(past.IsAskedFor ? ", requested" : "")}",
+                OutcomeOf(past), Durations.Format(past.Duration), past.Instance, past.Message,
             ]));
         }
     }

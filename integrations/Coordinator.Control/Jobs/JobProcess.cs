@@ -10,9 +10,10 @@ namespace Coordinator.Control;
 /// How long the command has to exit after it exceeds its time limit and receives SIGTERM. It is killed after that.
 /// </param>
 internal sealed class JobProcess(
-    IReadOnlyList<string> command, Signals signals, LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
+    IReadOnlyList<string> command, Signals signals,
+    LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
 {
-    private static readonly TimeSpan RetryDelayMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromDays(1);
 
     /// <summary>Runs the command.</summary>
     /// <param name="failures">The number of failed earlier attempts.</param>
@@ -31,17 +32,18 @@ internal sealed class JobProcess(
             over.CancelAfter(time);
         int? code = await HeldProcess.RunAsync(command, variables, signals, killed.Token);
         if (run.LostToken.IsCancellationRequested)
-            await LockAndElectCommands.TellLostAsync(whyLost);
+            await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch
         {
             null => new CrontabResult(ExitCode.NotFound, null),
             _ when run.LostToken.IsCancellationRequested => new CrontabResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
             0 when !over.IsCancellationRequested => new CrontabResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
             // After an external signal, do not retry on this machine, even if the time limit was also reached.
-            _ when signals.HasCome => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
+            _ when signals.HasExternalSignal => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
                 ? new RunResult { Outcome = RunOutcome.HandedOver }
                 : new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped by a signal" }),
-            _ when over.IsCancellationRequested => Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
+            _ when over.IsCancellationRequested =>
+                Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
             _ => Fail(code.Value, RunOutcome.Failed, $"exit code {code}", failures),
         };
     }
@@ -50,7 +52,7 @@ internal sealed class JobProcess(
     {
         RunResult result = new() { Outcome = outcome, Message = message };
         if (failures < retries)
-            result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, RetryDelayMax, failures).TotalMicroseconds;
+            result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, MaxRetryDelay, failures).TotalMicroseconds;
         return new CrontabResult(FailureOf(code), result);
     }
 

@@ -30,22 +30,35 @@ internal static class JobRunCommand
             HelpName = "cron",
             Required = true,
         };
-        Option<string?> zone = new("--time-zone") { Description = "The schedule's time zone, such as Europe/Berlin. The default is this machine's time zone, as in cron.", HelpName = "name" };
+        Option<string?> zone = new("--time-zone")
+        {
+            Description = "The schedule's time zone, such as Europe/Berlin. The default is this machine's time zone, as in cron.",
+            HelpName = "name",
+        };
         Option<string> ifLost = new("--if-lost")
         {
-            Description = $"What to do if the machine that runs the job dies or shuts down: {GiveUp}, or {StartAgain} on another machine. With {StartAgain}, the other machines wait until the run has finished.",
+            Description =
+                $"What to do if the machine that runs the job dies or shuts down: {GiveUp}, or {StartAgain} on another machine. "
+                + $"With {StartAgain}, the other machines wait until the run has finished.",
             DefaultValueFactory = _ => GiveUp,
         };
         ifLost.AcceptOnlyFromAmong(GiveUp, StartAgain);
         Option<int> retries = new("--retries") { Description = "The number of retries if the command fails.", HelpName = "number" };
-        Option<TimeSpan?> retryDelay = Durations.Option("--retry-delay", "The delay before the first retry. It doubles for each further retry, up to one day. The default is 1 minute.");
+        Option<TimeSpan?> retryDelay = Durations.Option("--retry-delay",
+            "The delay before the first retry. It doubles for each further retry, up to one day. The default is 1 minute.");
         Option<TimeSpan?> limit = Durations.Option("--time-limit", "The time after which the command receives SIGTERM and counts as failed.", "30m or 2h");
         Option<TimeSpan?> ttl = Durations.Option("--ttl", "How long this machine keeps the run if it loses its connection. The default is 10 seconds.");
         Option<bool> now = new("--now") { Description = "Runs the job once now, outside the schedule." };
         Option<bool> restore = new("--restore") { Description = "Restores this schedule if another schedule has replaced it." };
-        Option<bool> verbose = new("--verbose") { Description = "Explains on standard error why nothing runs here: another machine runs the job, or it is paused. Cron would mail this output." };
+        Option<bool> verbose = new("--verbose")
+        {
+            Description = "Explains on standard error why nothing runs here: another machine runs the job, or it is paused. Cron would mail this output.",
+        };
         Command command = new(
-            Run, $"Runs a command when it is due, on one of the machines whose crontabs contain this line. The command's environment contains {LockAndElectCommands.NameVariable}, {LockAndElectCommands.FencingTokenVariable}, {ScheduledForVariable} and {AttemptVariable}. Exit codes: the command's own; also 0 if another machine runs it; 124: another client holds the job's lock; 125: not run; 127: command not found; 137: the lock was lost.")
+            Run, $"Runs a command when it is due, on one of the machines whose crontabs contain this line. "
+                + $"The command's environment contains {LockAndElectCommands.NameVariable}, {LockAndElectCommands.FencingTokenVariable}, "
+                + $"{ScheduledForVariable} and {AttemptVariable}. Exit codes: the command's own; also 0 if another machine runs it; "
+                + $"124: another client holds the job's lock; 125: not run; 127: command not found; 137: the lock was lost.")
         {
             name, commandLine, schedule, zone, ifLost, retries, retryDelay, limit, ttl, now, restore, verbose,
         };

@@ -18,7 +18,11 @@ internal static class ConfigCommands
 
     private static readonly JsonDocumentOptions AsInAppSettings = new() { CommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true };
 
-    private static readonly Option<long?> AtRevision = new("--revision") { Description = "Reads the state at this revision instead of the current state.", HelpName = "number" };
+    private static readonly Option<long?> AtRevision = new("--revision")
+    {
+        Description = "Reads the state at this revision instead of the current state.",
+        HelpName = "number",
+    };
 
     private static readonly Option<ReadTime?> At = TimeOptions.Make("--at", "Reads the state at this time.");
 
@@ -31,7 +35,8 @@ internal static class ConfigCommands
     public static Command Build() => new("config", "Reads, changes, watches, compares, rolls back, imports, exports and rolls out settings.")
     {
         Get(), Put(), Remove(), List(), HistoryCommands.Watch(), HistoryCommands.History(), HistoryCommands.Diff(), HistoryCommands.RollBack(),
-        TransferCommands.Import(), TransferCommands.Export(), ReleaseCommands.Release(), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List(),
+        TransferCommands.Import(), TransferCommands.Export(),
+        ReleaseCommands.Release(), ReleaseCommands.Publish(), ReleaseCommands.Drop(), ReleaseCommands.List(),
         ReleaseCommands.Instances(),
     };
 
@@ -54,7 +59,8 @@ internal static class ConfigCommands
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             ConfigEntry? entry = await client.Configuration.GetAsync(
-                parsed.GetRequiredValue(key), new ReadOptions { Revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(key), cancelled) }, cancelled);
+                parsed.GetRequiredValue(key),
+                new ReadOptions { Revision = await RevisionAsync(parsed, client, parsed.GetRequiredValue(key), cancelled) }, cancelled);
             if (entry is null)
             {
                 await Console.Error.WriteLineAsync($"coordctl: key {parsed.GetValue(key)} does not exist.");
@@ -79,10 +85,21 @@ internal static class ConfigCommands
     private static Command Put()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Argument<string?> value = new("value") { Description = "The value. If it is omitted, it is read from --file or standard input. Put a value that begins with - after --.", Arity = ArgumentArity.ZeroOrOne };
+        Argument<string?> value = new("value")
+        {
+            Description = "The value. If it is omitted, it is read from --file or standard input. Put a value that begins with - after --.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
         Option<string?> file = new("--file") { Description = "A file whose bytes are stored as the value.", HelpName = "file" };
-        Option<string?> type = new("--type") { Description = "The value's media type. The default is text/plain for valid UTF-8, otherwise application/octet-stream.", HelpName = "type" };
-        Option<bool> isText = new("--text") { Description = "Stores the value as a JSON string, so that applications read it as text even if it looks like JSON." };
+        Option<string?> type = new("--type")
+        {
+            Description = "The value's media type. The default is text/plain for valid UTF-8, otherwise application/octet-stream.",
+            HelpName = "type",
+        };
+        Option<bool> isText = new("--text")
+        {
+            Description = "Stores the value as a JSON string, so that applications read it as text even if it looks like JSON.",
+        };
         Option<string?> encoding = InputText.EncodingOption();
         Command put = new("put", "Sets a key's value.") { key, value, file, type, isText, encoding, IfVersion };
         put.SetAction(async (parsed, cancelled) =>
@@ -93,19 +110,29 @@ internal static class ConfigCommands
                 throw new ArgumentException("--text and --type cannot be used together.");
             byte[] bytes = parsed.GetValue(value) is { } given
                 ? StrictUtf8.GetBytes(given)
-                : InputText.Decode(parsed.GetValue(file) is { } path ? await File.ReadAllBytesAsync(path, cancelled) : await ReadInputAsync(cancelled), parsed.GetValue(encoding));
+                : InputText.Decode(parsed.GetValue(file) is { } path
+                ? await File.ReadAllBytesAsync(path, cancelled)
+                : await ReadInputAsync(cancelled), parsed.GetValue(encoding));
             if (parsed.GetValue(isText))
             {
                 string text = TextDecoder.Decode(bytes) ?? throw new ArgumentException("The value is not valid UTF-8 or UTF-16 text.");
                 bytes = JsonSerializer.SerializeToUtf8Bytes(parsed.GetValue(value) is null ? TextDecoder.WithoutLineEnd(text) : text, Readable);
             }
-            PutOptions options = new() { ContentType = parsed.GetValue(type) ?? (parsed.GetValue(isText) ? "application/json" : Utf8.IsValid(bytes) ? "text/plain; charset=utf-8" : "application/octet-stream") };
+            PutOptions options = new()
+            {
+                ContentType = parsed.GetValue(type)
+                    ?? (parsed.GetValue(isText) ? "application/json" : Utf8.IsValid(bytes) ? "text/plain; charset=utf-8" : "application/octet-stream"),
+            };
             if (parsed.GetValue(IfVersion) is { } version)
                 options = version == 0 ? options with { MustNotExist = true } : options with { ExpectedVersion = version };
             if (parsed.GetValue(type) is null && InputText.IsInCodePage(bytes))
-                await Console.Error.WriteLineAsync("coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. If it is text, specify its encoding, for example --encoding windows-1252.");
+                await Console.Error.WriteLineAsync(
+                    "coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. "
+                    + "If it is text, specify its encoding, for example --encoding windows-1252.");
             if (JsonProblem(bytes, options.ContentType ?? "") is { } problem)
-                await Console.Error.WriteLineAsync($"coordctl: the value looks like JSON but is invalid: {problem} It is stored unchanged, and applications that read it keep the previous value.");
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: the value looks like JSON but is invalid: {problem} It is stored unchanged, "
+                    + $"and applications that read it keep the previous value.");
             await using CoordinatorClient client = Connection.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
             if (Output.IsJson(parsed))
@@ -161,7 +188,12 @@ internal static class ConfigCommands
 
     private static Command List()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Lists only keys that begin with this prefix.", CompletionSources = { NameCompletion.Keys } };
+        Argument<string> prefix = new("prefix")
+        {
+            DefaultValueFactory = _ => "",
+            Description = "Lists only keys that begin with this prefix.",
+            CompletionSources = { NameCompletion.Keys },
+        };
         Command list = new("ls", "Lists keys and their values.") { prefix, AtRevision, At };
         list.SetAction(async (parsed, cancelled) =>
         {

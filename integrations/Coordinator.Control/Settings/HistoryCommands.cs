@@ -7,11 +7,16 @@ namespace Coordinator.Control;
 /// <summary>The commands for the history of settings: "config watch", "history", "diff" and "rollback".</summary>
 internal static class HistoryCommands
 {
-    private const int TriesMax = 8;
+    private const int MaxTries = 8;
 
     public static Command Watch()
     {
-        Argument<string> prefix = new("prefix") { DefaultValueFactory = _ => "", Description = "Watches only keys that begin with this prefix.", CompletionSources = { NameCompletion.Keys } };
+        Argument<string> prefix = new("prefix")
+        {
+            DefaultValueFactory = _ => "",
+            Description = "Watches only keys that begin with this prefix.",
+            CompletionSources = { NameCompletion.Keys },
+        };
         Option<long?> from = new("--from") { Description = "The first revision to print. The default is the next revision.", HelpName = "revision" };
         Command watch = new("watch", "Prints each change until you stop the command.") { prefix, from };
         watch.SetAction(async (parsed, cancelled) =>
@@ -31,7 +36,8 @@ internal static class HistoryCommands
     public static Command History()
     {
         Argument<string> key = new("key") { CompletionSources = { NameCompletion.Keys } };
-        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows only the value at this time."), since = TimeOptions.Make("--since", "Shows only changes since this time.");
+        Option<ReadTime?> at = TimeOptions.Make("--at", "Shows only the value at this time."),
+            since = TimeOptions.Make("--since", "Shows only changes since this time.");
         Command history = new("history", "Shows a key's retained history, oldest first. Exits with code 1 if there is none.") { key, at, since };
         history.SetAction(async (parsed, cancelled) =>
         {
@@ -57,7 +63,9 @@ internal static class HistoryCommands
             }
             else
             {
-                await Console.Error.WriteLineAsync($"coordctl: no value or change of key {parsed.GetValue(key)} was found {((parsed.GetValue(at) ?? parsed.GetValue(since)) is null ? "in the retained history" : "for that time")}.");
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: no value or change of key {parsed.GetValue(key)} was found "
+                    + $"{((parsed.GetValue(at) ?? parsed.GetValue(since)) is null ? "in the retained history" : "for that time")}.");
             }
             return changes.Count > 0 ? ExitCode.Done : ExitCode.No;
         });
@@ -66,16 +74,22 @@ internal static class HistoryCommands
 
     public static Command Diff()
     {
-        Argument<string> prefix = new("prefix") { Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.", CompletionSources = { NameCompletion.Keys } };
+        Argument<string> prefix = new("prefix")
+        {
+            Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.",
+            CompletionSources = { NameCompletion.Keys },
+        };
         Argument<long?> before = new("before") { Description = "The earlier revision. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Argument<long?> after = new("after") { Description = "The later revision. The default is the current revision.", Arity = ArgumentArity.ZeroOrOne };
         Option<ReadTime?> at = TimeOptions.Make("--at", "Compares from the revision that was current at this time.");
-        Command diff = new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
+        Command diff =
+            new("diff", "Shows the changes between two revisions, or since a time. Exits with code 1 if there are none.") { prefix, before, after, at };
         diff.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             async Task<Dictionary<string, ConfigEntry>> ReadAsync(long? revision) =>
-                (await KeyFolder.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled)).Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+                (await KeyFolder.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), revision, cancelled))
+                    .Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
             long from = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(before), at, cancelled);
             Dictionary<string, ConfigEntry> old = await ReadAsync(from), now = await ReadAsync(parsed.GetValue(after));
             ShownChange[] changes =
@@ -96,17 +110,23 @@ internal static class HistoryCommands
 
     public static Command RollBack()
     {
-        Argument<string> prefix = new("prefix") { Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.", CompletionSources = { NameCompletion.Keys } };
+        Argument<string> prefix = new("prefix")
+        {
+            Description = "For example, shop selects the key shop and all keys under shop/, shop: and shop__. \"\" selects all keys.",
+            CompletionSources = { NameCompletion.Keys },
+        };
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Option<ReadTime?> at = TimeOptions.Make("--at", "Restores the revision that was current at this time.");
-        Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.") { prefix, revision, at };
+        Command rollBack =
+            new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.") { prefix, revision, at };
         rollBack.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
             if (await KeyFolder.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
             {
-                await Console.Error.WriteLineAsync($"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: neither key {parsed.GetValue(prefix)} nor any key under {parsed.GetValue(prefix)}/ exists now or existed at that revision.");
                 return ExitCode.No;
             }
             Console.WriteLine(Output.IsJson(parsed) ? $"{{\"revision\":{made}}}" : $"revision {made}");
@@ -155,13 +175,13 @@ internal static class HistoryCommands
                         return changes;
                 }
             }
-            catch (RevisionCompactedException e) when (e.CompactedRevision >= from && tries <= TriesMax)
+            catch (RevisionCompactedException e) when (e.CompactedRevision >= from && tries <= MaxTries)
             {
                 changes.Clear();
                 now = await NowAsync(configuration, key, cancelled);
                 // The history was compacted during the read, and concurrent writes keep advancing the oldest retained
                 // revision. Start at a later revision on each retry, because a later revision stays readable longer.
-                from = e.CompactedRevision + 1 + (tries == 0 ? 0 : Math.Max(0, now - e.CompactedRevision) >> (TriesMax - tries));
+                from = e.CompactedRevision + 1 + (tries == 0 ? 0 : Math.Max(0, now - e.CompactedRevision) >> (MaxTries - tries));
             }
         }
     }

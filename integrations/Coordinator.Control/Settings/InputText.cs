@@ -33,7 +33,8 @@ internal static class InputText
             return content;
         try
         {
-            return Encoding.UTF8.GetBytes(Encoding.GetEncoding(encoding, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback).GetString(content));
+            return Encoding.UTF8.GetBytes(
+                Encoding.GetEncoding(encoding, EncoderFallback.ExceptionFallback, DecoderFallback.ExceptionFallback).GetString(content));
         }
         catch (DecoderFallbackException e)
         {
@@ -46,5 +47,6 @@ internal static class InputText
     }
 
     /// <summary>Returns whether the content could be text in a legacy code page.</summary>
-    public static bool IsInCodePage(byte[] content) => !Utf8.IsValid(content) && !content.Contains((byte)0) && content is not ([0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]);
+    public static bool IsInCodePage(byte[] content) =>
+        !Utf8.IsValid(content) && !content.Contains((byte)0) && content is not ([0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]);
 }

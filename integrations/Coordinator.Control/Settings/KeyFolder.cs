@@ -45,7 +45,8 @@ internal static class KeyFolder
         long made = await RollBackAtOnceAsync(configuration, name, then, now, cancelled);
         // Also roll back each prefix, such as "shop/". This covers changes that did not fit in the transaction above.
         // It also restores which keys take effect as settings.
-        foreach (string below in Separators.Select(separator => name + separator).Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
+        foreach (string below in Separators.Select(separator => name + separator)
+            .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
             made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
         return made;
     }

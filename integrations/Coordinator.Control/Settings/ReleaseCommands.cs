@@ -19,17 +19,23 @@ internal static class ReleaseCommands
             HelpName = "file",
             Required = true,
         };
-        Option<string?> first = new("--first") { Description = "Applies the rollout only to instances with this label until it is published or dropped.", HelpName = "label" };
+        Option<string?> first = new("--first")
+        {
+            Description = "Applies the rollout only to instances with this label until it is published or dropped.",
+            HelpName = "label",
+        };
         Option<bool> isWaiting = new("--wait") { Description = "Waits until all targeted instances have adopted the settings and are healthy." };
         Option<bool> isUnchecked = new("--unchecked") { Description = "Skips validation by the instances. Use it for an application that is not running yet." };
         Option<string?> encoding = InputText.EncodingOption();
-        Command release = new("release", "Rolls out a settings change after all instances have validated it.") { prefix, files, first, isWaiting, isUnchecked, encoding };
+        Command release =
+            new("release", "Rolls out a settings change after all instances have validated it.") { prefix, files, first, isWaiting, isUnchecked, encoding };
         release.SetAction(async (parsed, cancelled) =>
         {
             IReadOnlyList<Setting> settings = await TransferCommands.ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
             await using CoordinatorClient client = Connection.Open(parsed);
             SettingsRelease made = await client.Configuration.ReleaseAsync(
-                parsed.GetRequiredValue(prefix), settings, parsed.GetValue(first), new ReleaseOptions { WithoutCheck = parsed.GetValue(isUnchecked) }, cancelled);
+                parsed.GetRequiredValue(prefix), settings,
+                parsed.GetValue(first), new ReleaseOptions { WithoutCheck = parsed.GetValue(isUnchecked) }, cancelled);
             if (made is { First: { } label, IsPublished: false })
                 await WarnOfUnusedLabelAsync(client, made.Prefix, label, cancelled);
             if (parsed.GetValue(isWaiting))
@@ -41,7 +47,9 @@ internal static class ReleaseCommands
             else if (made.IsPublished)
                 Console.WriteLine($"{Count(made)} changed for all instances (release {made.Id})");
             else
-                Console.WriteLine($"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). Next, run coordctl config publish {made.Prefix}, or coordctl config drop {made.Prefix}");
+                Console.WriteLine(
+                    $"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). "
+                    + $"Next, run coordctl config publish {made.Prefix}, or coordctl config drop {made.Prefix}");
             return ExitCode.Done;
         });
         return release;
@@ -84,9 +92,12 @@ internal static class ReleaseCommands
             else if (wasDropped)
                 Console.WriteLine($"Nothing was changed. Release {release.Id} was already dropped ({Output.Printable(release.Reason ?? "")}).");
             else if (wasPublished)
-                Console.WriteLine($"release {release.Id} was dropped. It had been published to all instances. Reverted: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
+                Console.WriteLine(
+                    $"release {release.Id} was dropped. It had been published to all instances. "
+                    + $"Reverted: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
             else
-                Console.WriteLine($"release {release.Id} was dropped. Instances with the label {release.First} use the same settings as all other instances again.");
+                Console.WriteLine(
+                    $"release {release.Id} was dropped. Instances with the label {release.First} use the same settings as all other instances again.");
             return ExitCode.Done;
         });
         return drop;
@@ -109,7 +120,9 @@ internal static class ReleaseCommands
             }
             Output.WriteTable(["prefix", "release", "settings", "live", "by", "at"], releases.Select(release => (IReadOnlyList<string>)
             [
-                release.Prefix, release.Id, $"{release.Keys.Count}", release.IsDropped ? $"dropped: {release.Reason}" : release.IsPublished ? "everywhere" : $"for {release.First}",
+                release.Prefix, release.Id, $"{release.Keys.Count}", release.IsDropped
+                    ? $"dropped: {release.Reason}"
+                    : release.IsPublished ? "everywhere" : $"for {release.First}",
                 release.By, TimeText.Format(release.At),
             ]));
             return ExitCode.Done;
@@ -148,17 +161,22 @@ internal static class ReleaseCommands
     private static string Count(SettingsRelease release) => release.Keys.Count == 1 ? "1 setting was" : $"{release.Keys.Count} settings were";
 
     private static Option<string?> IdOption() =>
-        new("--id") { Description = "Proceeds only if the latest rollout has this id. Use it in scripts to avoid affecting another user's rollout.", HelpName = "release" };
+        new("--id")
+        {
+            Description = "Proceeds only if the latest rollout has this id. Use it in scripts to avoid affecting another user's rollout.",
+            HelpName = "release",
+        };
 
     /// <summary>Finds the prefix's latest rollout.</summary>
     /// <param name="id">The expected id, or null to accept any.</param>
     private static async Task<SettingsRelease> FindAsync(CoordinatorClient client, string prefix, string? id, CancellationToken cancelled)
     {
         SettingsRelease latest = await client.Configuration.FindReleaseAsync(prefix, cancelled)
-            ?? throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
+            ?? throw Rejection.Of(Contracts.ErrorCode.ReleaseNotFound, $"There is no rollout of the settings under \"{prefix}\".");
         return id is null || id == latest.Id
             ? latest
-            : throw Refusal.Of(Contracts.ErrorCode.ReleaseNotFound, $"The latest rollout of the settings under \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
+            : throw Rejection.Of(Contracts.ErrorCode.ReleaseNotFound,
+                $"The latest rollout of the settings under \"{prefix}\" is {latest.Id}, not {id}. Nothing was changed.");
     }
 
     /// <summary>
@@ -172,7 +190,8 @@ internal static class ReleaseCommands
         if (!labels.Contains(label))
         {
             await Console.Error.WriteLineAsync(Output.Printable(
-                $"coordctl: no running instance has the label {label}, so the rollout has no effect until one starts. Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
+                $"coordctl: no running instance has the label {label}, so the rollout has no effect until one starts. "
+                + $"Labels in use: {string.Join(", ", labels.DefaultIfEmpty("none"))}."));
         }
     }
 

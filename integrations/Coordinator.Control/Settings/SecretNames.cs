@@ -12,6 +12,7 @@ internal static partial class SecretNames
 
     public static bool Holds(string key) => Secret().IsMatch(key);
 
-    [GeneratedRegex(@"passw|pwd|secret|token|credential|(api|access|private|account|shared|encryption)[-_.]?key|connection[-_.]?string", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(@"passw|pwd|secret|token|credential|(api|access|private|account|shared|encryption)[-_.]?key|connection[-_.]?string",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Secret();
 }

@@ -7,7 +7,9 @@ namespace Coordinator.Control;
 internal sealed record ShownChange(ConfigChangeKind Kind, string Key, ShownEntry? Before, ShownEntry? Now, long? Revision, DateTimeOffset? At = null)
 {
     public static ShownChange Of(ConfigChange change, ConfigUpdate update) => new(
-        change.Kind, change.Key, change.Previous is { } before ? ShownEntry.Of(before) : null, change.Entry is { } now ? ShownEntry.Of(now) : null, update.Revision, update.At);
+        change.Kind, change.Key, change.Previous is { } before
+            ? ShownEntry.Of(before)
+            : null, change.Entry is { } now ? ShownEntry.Of(now) : null, update.Revision, update.At);
 
     public void Write(ParseResult parsed)
     {

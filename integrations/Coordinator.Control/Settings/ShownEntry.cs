@@ -6,9 +6,10 @@ namespace Coordinator.Control;
 
 /// <summary>A configuration entry in the format of the HTTP interface, with UTF-8 values as text.</summary>
 internal sealed record ShownEntry(
-    string Key, string? Value, string? ValueBase64, string ContentType, long Version, long CreateRevision, long ModifyRevision, DateTimeOffset? ModifiedAt, long? SessionId)
+    string Key, string? Value, string? ValueBase64, string ContentType,
+    long Version, long CreateRevision, long ModifyRevision, DateTimeOffset? ModifiedAt, long? SessionId)
 {
-    private const int CharactersMax = 100;
+    private const int MaxCharacters = 100;
 
     /// <summary>The value to show in a listing, shortened or hidden.</summary>
     [JsonIgnore]
@@ -25,5 +26,5 @@ internal sealed record ShownEntry(
             entry.ModifyRevision, entry.ModifiedAt, entry.SessionId);
     }
 
-    public static string Shorten(string value) => value.Length > CharactersMax ? string.Concat(value.AsSpan(0, CharactersMax), "…") : value;
+    public static string Shorten(string value) => value.Length > MaxCharacters ? string.Concat(value.AsSpan(0, MaxCharacters), "…") : value;
 }

@@ -24,7 +24,10 @@ internal static class TransferCommands
             Arity = ArgumentArity.OneOrMore,
         };
         Option<bool> trial = new("--dry-run") { Description = "Shows the changes without applying them." };
-        Option<bool> deletes = new("--delete") { Description = "Also deletes keys under the prefix that are not in any file. The files must contain at least one setting." };
+        Option<bool> deletes = new("--delete")
+        {
+            Description = "Also deletes keys under the prefix that are not in any file. The files must contain at least one setting.",
+        };
         Option<string?> encoding = InputText.EncodingOption();
         Command import = new("import", "Imports settings from files. Unchanged settings are not rewritten.") { files, Prefix, trial, deletes, encoding };
         import.SetAction(async (parsed, cancelled) =>
@@ -33,7 +36,8 @@ internal static class TransferCommands
             IReadOnlyList<Setting> settings = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
             // Empty input usually means that an earlier command in the pipeline failed.
             if (parsed.GetValue(deletes) && settings.Count == 0)
-                throw new ArgumentException("The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
+                throw new ArgumentException(
+                    "The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
             ImportOptions options = new() { DeletesOthers = parsed.GetValue(deletes), IsTrial = true };
             await using CoordinatorClient client = Connection.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
@@ -42,7 +46,8 @@ internal static class TransferCommands
             if (result.Transactions > 1)
             {
                 await Console.Error.WriteLineAsync(
-                    $"coordctl: {result.Changes.Count} changes do not fit in one transaction, so {(isTrial ? "they would be" : "they are")} applied in {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
+                    $"coordctl: {result.Changes.Count} changes do not fit in one transaction, so {(isTrial ? "they would be" : "they are")} "
+                    + $"applied in {result.Transactions} consecutive transactions. If the import is interrupted, run it again.");
             }
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { IsTrial = false }, cancelled);
@@ -55,7 +60,11 @@ internal static class TransferCommands
     public static Command Export()
     {
         Option<SettingsFormat> format = new("--format") { Description = "The output format: json (like appsettings.json) or env.", HelpName = "json|env" };
-        Option<string?> file = new("--file") { Description = "The output file. The default is standard output. A new file is readable only by you.", HelpName = "file" };
+        Option<string?> file = new("--file")
+        {
+            Description = "The output file. The default is standard output. A new file is readable only by you.",
+            HelpName = "file",
+        };
         Command export = new("export", "Exports settings to a file that can be imported. Exits with code 5 if any key was omitted.") { Prefix, format, file };
         export.SetAction(async (parsed, cancelled) =>
         {
@@ -66,7 +75,8 @@ internal static class TransferCommands
             foreach (string problem in leftOut)
                 await Console.Error.WriteLineAsync($"coordctl: omitted: {Output.Printable(problem)}");
             if (settings.Count == 0 && leftOut.Count == 0)
-                await Console.Error.WriteLineAsync($"coordctl: there are no settings under {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
+                await Console.Error.WriteLineAsync(
+                    $"coordctl: there are no settings under {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
             // Report an incomplete export with its own exit code, because importing that file with --delete would
             // delete the omitted keys.
             int code = leftOut.Count == 0 ? ExitCode.Done : ExitCode.Incomplete;
@@ -95,7 +105,9 @@ internal static class TransferCommands
         {
             byte[] content = await InputText.ReadAsync(file, cancelled);
             if (encoding is null && InputText.IsInCodePage(content))
-                throw new FormatException($"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
+                throw new FormatException(
+                    $"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). "
+                    + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
             IReadOnlyList<Setting> read = SettingsFile.Parse(
                 InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
             // Reject a setting name with an empty segment before merging the files. After the merge, the empty segment
@@ -130,6 +142,8 @@ internal static class TransferCommands
             if (change.After is { } after)
                 ShownChange.WriteLine('+', change.Key, SecretNames.Holds(change.Key) ? SecretNames.Hidden : ShownEntry.Shorten(after.Value));
         }
-        Console.WriteLine($"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, {result.Unchanged} unchanged");
+        Console.WriteLine(
+            $"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, "
+            + $"{result.Unchanged} unchanged");
     }
 }

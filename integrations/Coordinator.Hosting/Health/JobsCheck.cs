@@ -11,12 +11,12 @@ internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthChe
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         DateTimeOffset now = time.GetUtcNow();
-        string[] troubles =
+        string[] problems =
         [
-            .. (jobs?.All ?? []).Select(job => job.FindTrouble(now) is { } trouble ? $"Job \"{job.Name}\": {trouble}" : null).OfType<string>(),
+            .. (jobs?.All ?? []).Select(job => job.FindProblem(now) is { } problem ? $"Job \"{job.Name}\": {problem}" : null).OfType<string>(),
         ];
-        return Task.FromResult(troubles.Length == 0
+        return Task.FromResult(problems.Length == 0
             ? HealthCheckResult.Healthy("All jobs are healthy.")
-            : new HealthCheckResult(context.Registration.FailureStatus, string.Join(" ", troubles)));
+            : new HealthCheckResult(context.Registration.FailureStatus, string.Join(" ", problems)));
     }
 }

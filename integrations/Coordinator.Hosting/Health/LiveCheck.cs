@@ -13,7 +13,7 @@ internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderStat
     // This timeout is short because the read only has to detect a stopped client, which fails immediately. Liveness
     // probes typically time out after a second and then restart the process, so an unavailable cluster must not delay
     // the result.
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(200);
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
@@ -24,7 +24,7 @@ internal sealed class LiveCheck(CoordinatorClient client, IEnumerable<LeaderStat
                 $"The leader service \"{overdue.Name}\" is still running {overdue.Options.StopTimeout} after its CancellationToken was canceled.");
         }
         Exception? problem =
-            await Probe.RunAsync(client, options.Key, ReadConsistency.Serializable, Patience, cancellationToken);
+            await Probe.RunAsync(client, options.Key, ReadConsistency.Serializable, WaitTimeout, cancellationToken);
         return HasStopped(problem)
             ? new HealthCheckResult(failed, "The client has stopped and does not restart automatically.", problem)
             : HealthCheckResult.Healthy("The client is running.");

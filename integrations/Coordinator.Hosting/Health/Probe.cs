@@ -10,20 +10,20 @@ internal static class Probe
     public static async Task<Exception?> RunAsync(
         CoordinatorClient client, string key, ReadConsistency consistency, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(timeout);
+        using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        waitTimeout.CancelAfter(timeout);
         ReadOptions options = new() { Consistency = consistency };
         try
         {
             try
             {
-                await client.Configuration.GetAsync(key, options, patience.Token);
+                await client.Configuration.GetAsync(key, options, waitTimeout.Token);
             }
             // The application's own calls have reached the client's limit on open requests. Retry with a read that is
             // exempt from that limit.
             catch (TooManyOpenRequestsException)
             {
-                await client.Configuration.ProbeAsync(key, options, patience.Token);
+                await client.Configuration.ProbeAsync(key, options, waitTimeout.Token);
             }
             return null;
         }

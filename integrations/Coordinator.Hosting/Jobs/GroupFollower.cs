@@ -11,11 +11,11 @@ namespace Coordinator.Hosting;
 /// session that registered the jobs is alive. When that session ends, each job is registered again. This class is
 /// thread-safe.
 /// </summary>
-internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobNews news)
+internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobEventLogger news)
 {
     private const long BeingPut = -1;
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
     private readonly List<JobState> _states = [];
@@ -66,7 +66,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     private async Task ObserveAsync(long session, CancellationToken stopping)
     {
         await Task.Yield();
-        ExponentialBackoff pause = new(PauseMin, PauseMax);
+        ExponentialBackoff pause = new(MinPause, MaxPause);
         while (IsPresent(session))
         {
             try
@@ -76,7 +76,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
                     pause.Reset();
                     if (!IsPresent(session))
                         return;
-                    Tell(page);
+                    Report(page);
                 }
             }
             catch (CoordinatorException e) when (e.Code == ErrorCode.SessionNotFound)
@@ -97,14 +97,14 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
         }
     }
 
-    private void Tell(StreamItem.Jobs page)
+    private void Report(StreamItem.Jobs page)
     {
         JobState[] states = States();
         DateTimeOffset now = time.GetUtcNow();
         foreach (JobInfo job in page.Changed)
         {
             if (Array.Find(states, state => state.Name == job.Name) is { } known)
-                news.Tell(jobs, known, known.Tell(job, now), job);
+                news.Report(jobs, known, known.Report(job, now), job);
         }
         foreach (JobState lost in states.Where(state => page.Lost.Contains(state.Name)))
         {

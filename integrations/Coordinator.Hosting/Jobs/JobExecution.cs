@@ -30,13 +30,13 @@ internal sealed class JobExecution(
         _run.OutlastClient();
         RunResult result = new() { Outcome = RunOutcome.Lost };
         Activity? span = JobTelemetry.Begin(_run, start.Late);
-        TellBegin(start.Late);
+        LogStart(start.Late);
         try
         {
-            using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(_run.LostApart, _run.ReleaseRequested, _stop.Token);
+            using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(_run.IsolatedLostToken, _run.ReleaseRequested, _stop.Token);
             await using ITimer limit = time.CreateTimer(
                 _ => Stop(StopReason.Limit), null, Options.TimeLimit ?? Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-            await using ITimer next = time.CreateTimer(_ => MeetNext(), null, UntilNext(), Timeout.InfiniteTimeSpan);
+            await using ITimer next = time.CreateTimer(_ => OnNextRunDue(), null, UntilNext(), Timeout.InfiniteTimeSpan);
             result = await WorkAsync(over.Token);
         }
         // The exception did not come from the job, but the run still failed.
@@ -62,7 +62,7 @@ internal sealed class JobExecution(
     }
 
     /// <summary>Logs that the run ignored its cancellation and that the host cannot wait any longer.</summary>
-    public void TellOutlastsHost() =>
+    public void LogOutlastsHost() =>
         JobLog.OutlastsHost(log, _run.Name, _run.ScheduledFor, $"The run will count as lost when its session expires. {AfterLoss}");
 
     public void Dispose() => _stop.Dispose();
@@ -75,7 +75,7 @@ internal sealed class JobExecution(
         {
             // Do not wait for the job's cancellation callbacks.
             _ = _stop.CancelAsync().ContinueWith(
-                told => JobLog.FailedToStop(log, told.Exception!, _run.Name, _run.ScheduledFor),
+                reported => JobLog.FailedToStop(log, reported.Exception!, _run.Name, _run.ScheduledFor),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         }
         catch (ObjectDisposedException)
@@ -106,7 +106,7 @@ internal sealed class JobExecution(
         }
         catch (Exception e) when (over.IsCancellationRequested && Endings.IsOrderly(e))
         {
-            return TellStop(_reason);
+            return HandleStop(_reason);
         }
         catch (Exception e)
         {
@@ -127,7 +127,7 @@ internal sealed class JobExecution(
         return new RunResult { Outcome = RunOutcome.Lost };
     }
 
-    private RunResult TellStop(StopReason reason)
+    private RunResult HandleStop(StopReason reason)
     {
         bool isHandedOver = reason == StopReason.Instance
             && (Options.OnStop == StoppedInstance.HandOver || Options.OnLostRun == LostRun.StartAgain);
@@ -153,12 +153,14 @@ internal sealed class JobExecution(
     private string PlanRetry(RunResult result)
     {
         if (Options.RetryDelayAfter(start.Failures + 1) is not { } delay)
-            return Options.Retries == 0 ? "The run will not be retried because Retries is 0." : "The run will not be retried because all Retries have been used.";
+            return Options.Retries == 0
+                ? "The run will not be retried because Retries is 0."
+                : "The run will not be retried because all Retries have been used.";
         result.RetryAfterUs = (long)delay.TotalMicroseconds;
         return $"The run will be retried after {delay}.";
     }
 
-    private void TellBegin(TimeSpan late)
+    private void LogStart(TimeSpan late)
     {
         if (late > Planning.JobPlan.OnTime && _run.Attempt == 1)
             JobLog.BeginsLate(log, _run.Name, late, _run.ScheduledFor, _run.Attempt, _run.FencingToken);
@@ -174,7 +176,7 @@ internal sealed class JobExecution(
             : Timeout.InfiniteTimeSpan;
     }
 
-    private void MeetNext()
+    private void OnNextRunDue()
     {
         bool stops = Options.OnOverlap == Overlap.Stop;
         bool isLeftOut = Options is { OnOverlap: Overlap.Skip, OnMissedRuns: not MissedRuns.RunAll };

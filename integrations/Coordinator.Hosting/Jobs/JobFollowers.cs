@@ -9,7 +9,7 @@ namespace Coordinator.Hosting;
 /// Registers jobs with the cluster and tracks their state, with one watch for each Raft group that contains jobs. This
 /// class is thread-safe.
 /// </summary>
-internal sealed class JobFollowers(TimeProvider time, ILogger log, JobNews news)
+internal sealed class JobFollowers(TimeProvider time, ILogger log, JobEventLogger news)
 {
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupFollower> _groups = new();
     private readonly ConcurrentDictionary<JobState, GroupFollower> _ofJobs = new();
@@ -19,7 +19,7 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobNews news)
     /// job must be registered again, either because its session has ended or to correct its state in the cluster.
     /// </summary>
     public bool IsFollowing(JobState state) =>
-        _ofJobs.TryGetValue(state, out GroupFollower? follower) && follower.IsFollowing(state) && !state.IsToBePutAgain(time.GetUtcNow());
+        _ofJobs.TryGetValue(state, out GroupFollower? follower) && follower.IsFollowing(state) && !state.NeedsRegistration(time.GetUtcNow());
 
     /// <summary>Registers a job and starts watching its state.</summary>
     /// <param name="stopping">Cancels the registration and also ends the watch.</param>

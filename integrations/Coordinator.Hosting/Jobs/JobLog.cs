@@ -8,7 +8,8 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal static partial class JobLog
 {
-    [LoggerMessage(4250, LogLevel.Information, "Job \"{Name}\" is starting the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}, with token {Token}")]
+    [LoggerMessage(4250, LogLevel.Information,
+        "Job \"{Name}\" is starting the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}, with token {Token}")]
     public static partial void Begins(ILogger log, string name, DateTimeOffset scheduledFor, int attempt, long token);
 
     [LoggerMessage(4251, LogLevel.Warning,
@@ -18,37 +19,45 @@ internal static partial class JobLog
     [LoggerMessage(4252, LogLevel.Information, "Job \"{Name}\" completed the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} successfully in {Duration}")]
     public static partial void Succeeded(ILogger log, string name, DateTimeOffset scheduledFor, TimeSpan duration);
 
-    [LoggerMessage(4260, LogLevel.Error, "Job \"{Name}\" failed after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}. {Next}")]
+    [LoggerMessage(4260, LogLevel.Error,
+        "Job \"{Name}\" failed after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}, attempt {Attempt}. {Next}")]
     public static partial void Failed(
         ILogger log, Exception fault, string name, TimeSpan duration, DateTimeOffset scheduledFor, int attempt, string next);
 
-    [LoggerMessage(4261, LogLevel.Warning, "Job \"{Name}\" was stopped after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}. {Reason} {Next}")]
+    [LoggerMessage(4261, LogLevel.Warning,
+        "Job \"{Name}\" was stopped after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}. {Reason} {Next}")]
     public static partial void Stopped(ILogger log, string name, TimeSpan duration, DateTimeOffset scheduledFor, string reason, string next);
 
     [LoggerMessage(4262, LogLevel.Error,
-        "Job \"{Name}\" lost its lock after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} with token {Token}. {Next} Late writes from this run are rejected only if they are fenced")]
+        "Job \"{Name}\" lost its lock after {Duration} in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} with token {Token}. "
+        + "{Next} Late writes from this run are rejected only if they are fenced")]
     public static partial void Lost(
         ILogger log, Exception? fault, string name, TimeSpan duration, DateTimeOffset scheduledFor, long token, string next);
 
     [LoggerMessage(4263, LogLevel.Warning,
-        "Job \"{Name}\" was canceled but is still executing the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} at the end of the host's shutdown timeout. {Next}")]
+        "Job \"{Name}\" was canceled but is still executing the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss "
+        + "zzz} at the end of the host's shutdown timeout. {Next}")]
     public static partial void OutlastsHost(ILogger log, string name, DateTimeOffset scheduledFor, string next);
 
     [LoggerMessage(4264, LogLevel.Error, "Job \"{Name}\": the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} on instance {Instance} was lost. {Next}")]
     public static partial void LostElsewhere(ILogger log, string name, DateTimeOffset scheduledFor, string instance, string next);
 
-    [LoggerMessage(4265, LogLevel.Warning, "Job \"{Name}\" is due at {NextDue:yyyy-MM-dd HH:mm:ss zzz}, but the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} is still in progress: {Next}")]
+    [LoggerMessage(4265, LogLevel.Warning,
+        "Job \"{Name}\" is due at {NextDue:yyyy-MM-dd HH:mm:ss zzz}, but the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} is still in progress: {Next}")]
     public static partial void Overlaps(ILogger log, string name, DateTimeOffset nextDue, DateTimeOffset scheduledFor, string next);
 
-    [LoggerMessage(4266, LogLevel.Error, "Job \"{Name}\" threw an exception from a cancellation callback in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}")]
+    [LoggerMessage(4266, LogLevel.Error,
+        "Job \"{Name}\" threw an exception from a cancellation callback in the run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz}")]
     public static partial void FailedToStop(ILogger log, Exception fault, string name, DateTimeOffset scheduledFor);
 
     [LoggerMessage(4267, LogLevel.Error,
-        "Job \"{Name}\" ended, but its outcome could not be reported to the cluster in time. The run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} counts as lost. {Next}")]
+        "Job \"{Name}\" ended, but its outcome could not be reported to the cluster in time. "
+        + "The run for {ScheduledFor:yyyy-MM-dd HH:mm:ss zzz} counts as lost. {Next}")]
     public static partial void EndNotTold(ILogger log, Exception? fault, string name, DateTimeOffset scheduledFor, string next);
 
     [LoggerMessage(4270, LogLevel.Warning,
-        "Job \"{Name}\" now uses the schedule \"{Present}\". This instance has the schedule \"{Own}\" and will not run the job until no instance with the new schedule remains")]
+        "Job \"{Name}\" now uses the schedule \"{Present}\". This instance has the schedule \"{Own}\" and will not "
+        + "run the job until no instance with the new schedule remains")]
     public static partial void Replaced(ILogger log, string name, string present, string own);
 
     [LoggerMessage(4271, LogLevel.Information, "Job \"{Name}\" now uses this instance's schedule \"{Own}\"")]
@@ -73,7 +82,8 @@ internal static partial class JobLog
     [LoggerMessage(4282, LogLevel.Information, "Startup task \"{Name}\" is waiting because another instance is running it. {Holders}")]
     public static partial void TaskWaits(ILogger log, string name, string holders);
 
-    [LoggerMessage(EventId = 4283, Message = "Startup task \"{Name}\" cannot start and will be retried. This instance does not serve requests until the task completes. {Reason}")]
+    [LoggerMessage(EventId = 4283,
+        Message = "Startup task \"{Name}\" cannot start and will be retried. This instance does not serve requests until the task completes. {Reason}")]
     public static partial void TaskNotReached(ILogger log, LogLevel level, string name, string reason);
 
     [LoggerMessage(4284, LogLevel.Warning, "Startup task \"{Name}\" lost its lock and will restart after reacquiring it")]

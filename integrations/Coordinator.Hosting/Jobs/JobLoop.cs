@@ -13,21 +13,21 @@ namespace Coordinator.Hosting;
 internal sealed class JobLoop(
     JobState state, CoordinatorClient client, JobFollowers followers, Func<JobStart, Task> execute, TimeProvider time, ILogger log)
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(15);
 
     /// <summary>
     /// The longest wait that uses a single timer. A longer wait is recomputed shortly before its end, because timers do
     /// not react to changes of the system clock.
     /// </summary>
-    private static readonly TimeSpan WholeWaitMax = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MaxWholeWait = TimeSpan.FromMinutes(2);
     private const double FirstPart = 0.98;
 
     /// <summary>
     /// The longest timer interval. System timers stop while the machine sleeps and do not notice changes to the clock.
     /// A test clock has neither problem and must be able to skip a year quickly.
     /// </summary>
-    private readonly TimeSpan _timerMax = time == TimeProvider.System ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(30);
+    private readonly TimeSpan _maxTimer = time == TimeProvider.System ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(30);
 
     /// <summary>
     /// Each instance waits a random time before it tries to start a run, so that most instances see that the run has
@@ -35,11 +35,11 @@ internal sealed class JobLoop(
     /// delay. The instance that last ran the job does not wait.
     /// </summary>
     private static readonly TimeSpan TurnEach = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan TurnsMax = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxTurns = TimeSpan.FromMilliseconds(500);
 
-    private readonly ExponentialBackoff _pause = new(PauseMin, PauseMax);
-    private string? _trouble;
-    private bool _isToldOccupied;
+    private readonly ExponentialBackoff _pause = new(MinPause, MaxPause);
+    private string? _problem;
+    private bool _hasLoggedOccupied;
 
     /// <summary>
     /// Waits for and starts the job's runs until <paramref name="stopping"/> is canceled. A run can still be in
@@ -56,7 +56,7 @@ internal sealed class JobLoop(
                 if (!followers.IsFollowing(state))
                 {
                     await followers.FollowAsync(client.Jobs, state, stopping);
-                    _trouble = null;
+                    _problem = null;
                     // The registration can already be out of date, for example if it used a session that was just being
                     // replaced. Wait before registering again.
                     if (!followers.IsFollowing(state))
@@ -72,8 +72,8 @@ internal sealed class JobLoop(
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
                 // A long outage logs one warning, not one per attempt.
-                JobLog.NotReached(log, e.Message == _trouble ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
-                _trouble = e.Message;
+                JobLog.NotReached(log, e.Message == _problem ? LogLevel.Debug : LogLevel.Warning, state.Name, e.Message);
+                _problem = e.Message;
                 await Task.Delay(_pause.NextDelayWithJitter(), time, stopping);
             }
         }
@@ -86,7 +86,7 @@ internal sealed class JobLoop(
             || (info.Runs is [{ Outcome: RunOutcome.Succeeded } last, ..] && last.Instance == client.Jobs.Instance);
         if (isFirst)
             return true;
-        TimeSpan turns = TurnEach * info.InstanceCount < TurnsMax ? TurnEach * info.InstanceCount : TurnsMax;
+        TimeSpan turns = TurnEach * info.InstanceCount < MaxTurns ? TurnEach * info.InstanceCount : MaxTurns;
         await changed.WaitAsync(turns * Random.Shared.NextDouble(), time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         stopping.ThrowIfCancellationRequested();
         return !changed.IsCompleted;
@@ -102,26 +102,26 @@ internal sealed class JobLoop(
             ScheduleVersion = info.ScheduleVersion,
             DueUnixMs = due.ToUnixTimeMilliseconds(),
             NextDueUnixMs = step.NextDue?.ToUnixTimeMilliseconds() ?? 0,
-            AgainIfLost = await MayBeLostOnceMoreAsync(due, step.Attempt - 1 - failures, stopping),
+            AgainIfLost = await CanRestartIfLostAsync(due, step.Attempt - 1 - failures, stopping),
         };
         JobRun? run;
         try
         {
             run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt);
         }
-        catch (CoordinatorException e) when (IsAboutTheRun(e.Code))
+        catch (CoordinatorException e) when (IsStaleJobState(e.Code))
         {
-            state.Refused(step, e.Code, time.GetUtcNow());
+            state.Rejected(step, e.Code, time.GetUtcNow());
             return;
         }
         _pause.Reset();
         if (run is null)
         {
-            await TellOccupiedAsync(stopping);
+            await LogOccupiedAsync(stopping);
             return;
         }
-        _isToldOccupied = false;
-        _trouble = null;
+        _hasLoggedOccupied = false;
+        _problem = null;
         if (stopping.IsCancellationRequested)
         {
             // Release the run as unused, so that another instance starts it normally.
@@ -141,7 +141,7 @@ internal sealed class JobLoop(
     /// crashes its process does not crash every instance in turn, forever.
     /// </summary>
     /// <param name="restarts">The number of earlier attempts that were lost or handed over to another instance.</param>
-    private async Task<bool> MayBeLostOnceMoreAsync(DateTimeOffset due, int restarts, CancellationToken stopping)
+    private async Task<bool> CanRestartIfLostAsync(DateTimeOffset due, int restarts, CancellationToken stopping)
     {
         if (state.Options.OnLostRun != LostRun.StartAgain)
             return false;
@@ -168,16 +168,16 @@ internal sealed class JobLoop(
         }
     }
 
-    private async Task TellOccupiedAsync(CancellationToken stopping)
+    private async Task LogOccupiedAsync(CancellationToken stopping)
     {
         state.Occupied(time.GetUtcNow(), _pause.NextDelayWithJitter());
-        if (_isToldOccupied)
+        if (_hasLoggedOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);
         // The lock is held by a run of this job that the cluster has only just reported, so there is nothing to log.
         if (state.Info?.Run is not null)
             return;
-        _isToldOccupied = true;
+        _hasLoggedOccupied = true;
         JobLog.Occupied(log, state.Name, held?.ToString() ?? "");
     }
 
@@ -185,7 +185,7 @@ internal sealed class JobLoop(
     {
         TimeSpan remaining = until - time.GetUtcNow();
         TimeSpan wait = until == DateTimeOffset.MaxValue ? Timeout.InfiniteTimeSpan
-            : remaining > WholeWaitMax ? remaining * FirstPart < _timerMax ? remaining * FirstPart : _timerMax
+            : remaining > MaxWholeWait ? remaining * FirstPart < _maxTimer ? remaining * FirstPart : _maxTimer
             // Timers use whole milliseconds.
             : TimeSpan.FromMilliseconds(Math.Max(Math.Ceiling(remaining.TotalMilliseconds), 1));
         await changed.WaitAsync(wait, time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -196,6 +196,6 @@ internal sealed class JobLoop(
     /// Returns whether an error means that this instance's view of the job is out of date. All other errors are
     /// problems with the cluster.
     /// </summary>
-    private static bool IsAboutTheRun(ErrorCode code) => code is ErrorCode.RunNotDue or ErrorCode.RunAlreadyStarted
+    private static bool IsStaleJobState(ErrorCode code) => code is ErrorCode.RunNotDue or ErrorCode.RunAlreadyStarted
         or ErrorCode.ScheduleReplaced or ErrorCode.JobPaused or ErrorCode.JobNotFound;
 }

@@ -20,7 +20,7 @@ internal sealed class JobRunner(
     /// The maximum time that job runs get to end after they are canceled at shutdown. The same amount of the shutdown
     /// timeout is then left for the host's other services.
     /// </summary>
-    private static readonly TimeSpan LastPartMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxLastPart = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<JobExecution, Task> _runs = new();
@@ -56,13 +56,13 @@ internal sealed class JobRunner(
         leaders.Begin();
         Stop();
         await StopAsync(cancellationToken);
-        TimeSpan lastPart = shutdownTimeout / 6 < LastPartMax ? shutdownTimeout / 6 : LastPartMax;
+        TimeSpan lastPart = shutdownTimeout / 6 < MaxLastPart ? shutdownTimeout / 6 : MaxLastPart;
         await AwaitRunsAsync(2 * lastPart, cancellationToken);
         foreach (JobExecution run in _runs.Keys)
             run.StopWithInstance(isTimeShort: true);
         await AwaitRunsAsync(lastPart, cancellationToken);
         foreach (JobExecution run in _runs.Keys)
-            run.TellOutlastsHost();
+            run.LogOutlastsHost();
     }
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -79,7 +79,7 @@ internal sealed class JobRunner(
         // Also stop when the leader services start to stop. The host might stop them before this service, and they can
         // take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
-        JobFollowers followers = new(time, log, new JobNews(log));
+        JobFollowers followers = new(time, log, new JobEventLogger(log));
         try
         {
             await _started.Task.WaitAsync(_stopping.Token);

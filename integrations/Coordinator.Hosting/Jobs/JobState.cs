@@ -9,7 +9,7 @@ namespace Coordinator.Hosting;
 /// </summary>
 internal sealed class JobState(string name, ScheduledJobOptions options)
 {
-    private static readonly TimeSpan NewsPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The interval between attempts to correct the job's state in the cluster after an incorrect clock has set its
@@ -28,7 +28,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     private TaskCompletionSource _changed = NewSignal();
     private LeaderClock _clock = new();
     private JobInfo? _info;
-    private DateTimeOffset _toldAt;
+    private DateTimeOffset _reportedAt;
     private DateTimeOffset _startedUpTo;
     private DateTimeOffset _notBefore;
     private (long Token, DateTimeOffset At)? _lastEnd;
@@ -78,7 +78,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     /// schedule that no instance uses anymore, registering restores this instance's schedule. If an incorrect clock has
     /// blocked the job until a future time, registering resets the job to the current time of the cluster's leader.
     /// </summary>
-    public bool IsToBePutAgain(DateTimeOffset own)
+    public bool NeedsRegistration(DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -111,13 +111,13 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
 
     /// <summary>Applies an update from the cluster.</summary>
     /// <returns>The previous state.</returns>
-    public JobInfo? Tell(JobInfo info, DateTimeOffset own)
+    public JobInfo? Report(JobInfo info, DateTimeOffset own)
     {
         JobInfo? before;
         lock (_gate)
         {
             before = _info;
-            (_info, _toldAt, _notBefore, _isPut) = (info, own, default, false);
+            (_info, _reportedAt, _notBefore, _isPut) = (info, own, default, false);
             if (info.Run is { StartedUnixMs: > 0 } run)
                 _clock.Seen(TimeOf(run.StartedUnixMs), own);
             // The cluster's log time stops during an outage, so later updates understate how long ago a run succeeded.
@@ -209,7 +209,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>Handles the cluster's rejection of an attempt to start a run.</summary>
-    public void Refused(JobStep step, ErrorCode code, DateTimeOffset own)
+    public void Rejected(JobStep step, ErrorCode code, DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -222,7 +222,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             // Any other rejection means that this instance's view of the job is out of date. Wait for the cluster to
             // send an update.
             else
-                _notBefore = own + NewsPatience;
+                _notBefore = own + NewsTimeout;
         }
     }
 
@@ -251,7 +251,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
 
     /// <summary>Checks the health of the job.</summary>
     /// <returns>A description of the problem, or <see langword="null"/> if the job is healthy.</returns>
-    public string? FindTrouble(DateTimeOffset own)
+    public string? FindProblem(DateTimeOffset own)
     {
         lock (_gate)
         {
@@ -265,7 +265,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             bool isOfRun = info.Run?.DueUnixMs == info.DueAfterUnixMs || info.Runs.Any(run => run.DueUnixMs == info.DueAfterUnixMs);
             if (!isOfRun && dueAfter > since && dueAfter <= now)
                 since = dueAfter;
-            return JobTrouble.Find(Schedule, Options.SucceedsWithin, info, since, now);
+            return JobProblem.Find(Schedule, Options.SucceedsWithin, info, since, now);
         }
     }
 
@@ -281,7 +281,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
         // Ignore the due time of the last run that this instance started if it is far in the future. This instance's
         // clock might have been ahead and been corrected since.
         DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > ClocksApart ? DateTimeOffset.MinValue : _startedUpTo;
-        DateTimeOffset toldAt = _clock.Of(_toldAt);
+        DateTimeOffset reportedAt = _clock.Of(_reportedAt);
         DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);
         return new JobView
         {
@@ -292,7 +292,7 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             IsRunning = info.Run is not null,
             FreeSince = _lastEnd?.At,
             Waiting = info.Pending is { } pending
-                ? new WaitingAttempt(TimeOf(pending.DueUnixMs), pending.Attempt, toldAt + TimeSpan.FromMicroseconds(pending.WaitUs), pending.AskedFor)
+                ? new WaitingAttempt(TimeOf(pending.DueUnixMs), pending.Attempt, reportedAt + TimeSpan.FromMicroseconds(pending.WaitUs), pending.AskedFor)
                 : null,
         };
     }

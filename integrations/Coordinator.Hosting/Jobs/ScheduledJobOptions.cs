@@ -7,11 +7,11 @@ namespace Coordinator.Hosting;
 /// <summary>Options that control when a scheduled job runs and how failures and interruptions are handled.</summary>
 public sealed class ScheduledJobOptions : IGuardedWorkOptions
 {
-    private const int RetriesMax = 100;
-    private const int RestartsMax = 10;
-    private static readonly TimeSpan TimeMax = TimeSpan.FromDays(1);
-    private static readonly TimeSpan LimitMax = TimeSpan.FromDays(30);
-    private static readonly TimeSpan SuccessMax = TimeSpan.FromDays(366);
+    private const int MaxRetries = 100;
+    private const int MaxRestarts = 10;
+    private static readonly TimeSpan MaxTime = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxLimit = TimeSpan.FromDays(30);
+    private static readonly TimeSpan MaxSuccess = TimeSpan.FromDays(366);
 
     /// <summary>Gets or sets the schedule, which is required.</summary>
     /// <value>
@@ -119,21 +119,21 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
             yield return Unknown(nameof(OnLostRun), OnLostRun);
         if (!Enum.IsDefined(OnStop))
             yield return Unknown(nameof(OnStop), OnStop);
-        if (Restarts is < 1 or > RestartsMax)
-            yield return $"{nameof(Restarts)} is {Restarts}, but must be from 1 to {RestartsMax}.";
-        if (TimeLimit <= TimeSpan.Zero || TimeLimit > LimitMax)
-            yield return $"{nameof(TimeLimit)} is {TimeLimit}, but must be greater than 0 and at most {LimitMax.Days} days. Omit it to run without a limit.";
-        if (Retries is < 0 or > RetriesMax)
-            yield return $"{nameof(Retries)} is {Retries}, but must be from 0 to {RetriesMax}.";
-        if (RetryDelay < TimeSpan.Zero || RetryDelay > TimeMax)
+        if (Restarts is < 1 or > MaxRestarts)
+            yield return $"{nameof(Restarts)} is {Restarts}, but must be from 1 to {MaxRestarts}.";
+        if (TimeLimit <= TimeSpan.Zero || TimeLimit > MaxLimit)
+            yield return $"{nameof(TimeLimit)} is {TimeLimit}, but must be greater than 0 and at most {MaxLimit.Days} days. Omit it to run without a limit.";
+        if (Retries is < 0 or > MaxRetries)
+            yield return $"{nameof(Retries)} is {Retries}, but must be from 0 to {MaxRetries}.";
+        if (RetryDelay < TimeSpan.Zero || RetryDelay > MaxTime)
             yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be from 0 to 1 day.";
-        if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > SuccessMax)
-            yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {SuccessMax.Days} days.";
+        if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSuccess)
+            yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {MaxSuccess.Days} days.";
     }
 
     /// <summary>Returns the delay before the next retry, or <see langword="null"/> if no retry remains.</summary>
     /// <param name="failures">The number of failed attempts of this run so far.</param>
-    internal TimeSpan? RetryDelayAfter(int failures) => failures > Retries ? null : ExponentialBackoff.GetDelay(RetryDelay, TimeMax, failures - 1);
+    internal TimeSpan? RetryDelayAfter(int failures) => failures > Retries ? null : ExponentialBackoff.GetDelay(RetryDelay, MaxTime, failures - 1);
 
     private static string Unknown<T>(string option, T value) where T : struct, Enum =>
         $"{option} is {value}, but must be {string.Join(", ", Enum.GetNames<T>()[..^1])} or {Enum.GetNames<T>()[^1]}.";

@@ -98,7 +98,7 @@ public class LeaderService<TService>
             return [.. (semaphore?.Holders ?? []).Select(holder =>
                 new Leader { SessionId = holder.SessionId, FencingToken = holder.FencingToken, Value = holder.Label })];
         }
-        catch (Exception e) when (e is TimeoutException || (e is CoordinatorException refused && IsPassing(refused.Code)))
+        catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && IsPassing(rejected.Code)))
         {
             return null;
         }

@@ -49,8 +49,8 @@ internal sealed class LeaderServiceRunner<TService>(
     {
         // Cancel all leader services of the process at once instead of one after another.
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
-        using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Tell(stopping), null);
-        using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Tell(stopping), null);
+        using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Report(stopping), null);
+        using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Report(stopping), null);
         ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
         try
         {
@@ -85,8 +85,8 @@ internal sealed class LeaderServiceRunner<TService>(
     /// Cancels the service's token without waiting for its cancellation callbacks, because the other leader services
     /// still have to be notified.
     /// </summary>
-    private void Tell(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
-        told => LeaderLog.FailedToEnd(log, told.Exception!, state.Name),
+    private void Report(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
+        reported => LeaderLog.FailedToEnd(log, reported.Exception!, state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
     /// <summary>
@@ -124,7 +124,7 @@ internal sealed class LeaderServiceRunner<TService>(
         // This token is canceled before the cluster can elect another leader, even if the service's LostToken callbacks
         // block.
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(
-            stopping, leadership.LostApart, leadership.ReleaseRequested);
+            stopping, leadership.IsolatedLostToken, leadership.ReleaseRequested);
         using CancellationTokenSource term = CancellationTokenSource.CreateLinkedTokenSource(over.Token);
         await using ITimer overdue = time.CreateTimer(_ => BecomeOverdue(leadership), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         // Callbacks run in reverse order of registration, so this one runs before the service's callbacks, which can

@@ -13,8 +13,8 @@ internal sealed class StartupTaskRunner(
     /// If the task has waited this long for its lock, the wait is logged together with the holders of the lock.
     /// </summary>
     private static readonly TimeSpan QuietWait = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -30,7 +30,7 @@ internal sealed class StartupTaskRunner(
     /// <summary>Acquires the task's lock, retrying for as long as the cluster is unavailable.</summary>
     private async Task<LockHandle> AcquireAsync(CancellationToken cancellationToken)
     {
-        ExponentialBackoff pause = new(PauseMin, PauseMax);
+        ExponentialBackoff pause = new(MinPause, MaxPause);
         string? known = null;
         while (true)
         {
@@ -39,7 +39,7 @@ internal sealed class StartupTaskRunner(
                 Task<LockHandle> acquire = client.Locks.AcquireAsync(task.Name, cancellationToken: cancellationToken);
                 await ((Task)acquire).WaitAsync(QuietWait, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (!acquire.IsCompleted)
-                    await TellWaitAsync(cancellationToken);
+                    await LogWaitAsync(cancellationToken);
                 return await acquire;
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
@@ -52,7 +52,7 @@ internal sealed class StartupTaskRunner(
         }
     }
 
-    private async Task TellWaitAsync(CancellationToken cancellationToken)
+    private async Task LogWaitAsync(CancellationToken cancellationToken)
     {
         try
         {

@@ -39,7 +39,8 @@ internal sealed class StartupTasks(
             if (areOverGrains && IsBeforeOrleans())
             {
                 throw new InvalidOperationException(
-                    $"Startup task \"{task.Name}\" acquires its lock through Orleans, which would start only after the task. Call AddStartupTask after UseOrleans or UseOrleansClient.");
+                    $"Startup task \"{task.Name}\" acquires its lock through Orleans, which would start only after the task. "
+                    + $"Call AddStartupTask after UseOrleans or UseOrleansClient.");
             }
             await new StartupTaskRunner(task, client, scopes, time, log).RunAsync(cancellationToken);
         }

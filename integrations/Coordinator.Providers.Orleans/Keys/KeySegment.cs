@@ -15,7 +15,7 @@ internal static class KeySegment
     /// The maximum segment size in UTF-8 bytes. Five such segments and the longest prefix fit within the key size
     /// limit.
     /// </summary>
-    public const int BytesMax = 160;
+    public const int MaxBytes = 160;
 
     private const int ReadableLength = 64;
 
@@ -33,7 +33,7 @@ internal static class KeySegment
                 segment.Append(text[i]);
         }
         string escaped = segment.Length == 0 ? "%" : segment.ToString();
-        return Encoding.UTF8.GetByteCount(escaped) <= BytesMax ? escaped : Shortened(text);
+        return Encoding.UTF8.GetByteCount(escaped) <= MaxBytes ? escaped : Shortened(text);
     }
 
     private static bool IsOfDots(string text) => text is "." or "..";

@@ -10,7 +10,7 @@ namespace Coordinator.Providers.Orleans.Settings;
 internal static class ProviderSection
 {
     // The settings that are not client options. Orleans itself reads ProviderType to select this provider.
-    private static readonly string[] OfTheProvider =
+    private static readonly string[] ProviderKeys =
         ["ProviderType", nameof(CoordinatorProviderOptions.KeyPrefix), nameof(CoordinatorProviderOptions.ServiceKey)];
 
     public static void Read(IConfigurationSection section, string provider, CoordinatorProviderOptions options, IConfigurationRoot? sources)
@@ -19,7 +19,7 @@ internal static class ProviderSection
         options.KeyPrefix = settings.Text(nameof(options.KeyPrefix), options.KeyPrefix);
         options.ServiceKey = settings.OptionalText(nameof(options.ServiceKey)) ?? options.ServiceKey;
 
-        string[] ownPaths = [.. OfTheProvider.Select(name => ConfigurationPath.Combine(section.Path, name))];
+        string[] ownPaths = [.. ProviderKeys.Select(name => ConfigurationPath.Combine(section.Path, name))];
         IConfiguration ofTheClient = new ConfigurationBuilder()
             .AddInMemoryCollection(section.AsEnumerable().Where(one => !ownPaths.Contains(one.Key, StringComparer.OrdinalIgnoreCase)))
             .Build();

@@ -13,7 +13,7 @@ namespace Coordinator.Providers.Orleans.Settings;
 internal sealed class ProviderValidator(IServiceCollection registered, IServiceProvider services, string provider)
     : IConfigurationValidator
 {
-    private const int PrefixBytesMax = 128;
+    private const int MaxPrefixBytes = 128;
 
     // The assembly that hosts Coordinator's Raft peers in a silo. It is identified by name because this package does
     // not reference it.
@@ -24,18 +24,21 @@ internal sealed class ProviderValidator(IServiceCollection registered, IServiceP
         if (registered.Any(service => service.ServiceType.Assembly.GetName().Name == PeersAssembly))
         {
             throw new OrleansConfigurationException(
-                $"{provider} requires a running Coordinator cluster, but UseCoordinator hosts that cluster's peers in this silo, so neither " + "can start first. Remove one of them. Silos that host Coordinator peers need another clustering provider, " + "such as AdoNet, and silos with this provider need a separate Coordinator cluster.");
+                $"{provider} requires a running Coordinator cluster, but UseCoordinator hosts that cluster's peers in this silo, so neither "
+                    + "can start first. Remove one of them. Silos that host Coordinator peers need another clustering provider, "
+                    + "such as AdoNet, and silos with this provider need a separate Coordinator cluster.");
         }
         CoordinatorProviderOptions options = services.GetRequiredService<IOptionsMonitor<CoordinatorProviderOptions>>().Get(provider);
         string prefix = options.KeyPrefix;
         string? problem = ResourceName.Problem(prefix)
-            ?? (System.Text.Encoding.UTF8.GetByteCount(prefix) > PrefixBytesMax ? $"The prefix must not exceed {PrefixBytesMax} bytes of UTF-8." : null);
+            ?? (System.Text.Encoding.UTF8.GetByteCount(prefix) > MaxPrefixBytes ? $"The prefix must not exceed {MaxPrefixBytes} bytes of UTF-8." : null);
         if (problem is not null)
             throw new OrleansConfigurationException($"{provider}: {nameof(options.KeyPrefix)} \"{prefix}\" is invalid. {problem}");
         if (options.ServiceKey is { } key && SharedClient.HasOptions(options.Client))
         {
             throw new OrleansConfigurationException(
-                $"{provider}: {nameof(options.ServiceKey)} \"{key}\" refers to a client that has its own options. Remove the client options from the provider.");
+                $"{provider}: {nameof(options.ServiceKey)} \"{key}\" refers to a client that has its own options. "
+                + $"Remove the client options from the provider.");
         }
         try
         {

@@ -29,8 +29,8 @@ internal static class SharedClient
             .PostConfigure<ILoggerFactory>((client, loggers) => client.LoggerFactory ??= loggers);
         // If this silo also hosts Coordinator, remove the client that was registered for it. That client depends on the
         // silo, and the circular dependency would prevent ProviderValidator from reporting this invalid setup.
-        if (services.Any(service => service.ServiceType == typeof(ClientOfSilo)))
-            services.RemoveAll<ClientOfSilo>().RemoveAll<CoordinatorClient>();
+        if (services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
+            services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>
             new CoordinatorClient(built.GetRequiredService<IOptions<CoordinatorClientOptions>>().Value));
     }
@@ -64,7 +64,8 @@ internal static class SharedClient
         if (other is not null)
         {
             throw new OrleansConfigurationException(
-                $"{provider} sets {other.Name} on the client that the Coordinator providers share, but a different value is set " + $"elsewhere. Set the option only once, or use {nameof(CoordinatorProviderOptions.ServiceKey)} to give {provider} its own client.");
+                $"{provider} sets {other.Name} on the client that the Coordinator providers share, but a different value is set "
+                    + $"elsewhere. Set the option only once, or use {nameof(CoordinatorProviderOptions.ServiceKey)} to give {provider} its own client.");
         }
     }
 

@@ -33,16 +33,16 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     public TestGroup Group => group;
 
-    public bool HearsNothing
+    public bool IsUnreachable
     {
         get
         {
             lock (_gate)
-                return IsApart || _isHeldBack;
+                return IsIsolated || _isHeldBack;
         }
     }
 
-    private bool IsApart => _pausedAt is not null || _isCutOff;
+    private bool IsIsolated => _pausedAt is not null || _isCutOff;
 
     /// <summary>
     /// Returns the simulated time that the Coordinator client sees, which excludes time that the test has skipped.
@@ -100,7 +100,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
 
     public void Pause()
     {
-        WaitForRest();
+        WaitUntilIdle();
         lock (_gate)
             _pausedAt ??= (time.GetUtcNow(), time.Skipped);
         HoldOrRelease();
@@ -158,7 +158,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         MemorySocket socket = new(this);
         lock (_gate)
         {
-            if (IsApart)
+            if (IsIsolated)
                 throw new IOException($"{silo.Host} is unreachable because the test has cut off this client.");
             _sockets.Add(socket);
         }
@@ -236,12 +236,12 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
     }
 
     /// <summary>Blocks until the client is idle.</summary>
-    public void WaitForRest()
+    public void WaitUntilIdle()
     {
         lock (_gate)
         {
             // Use a timeout, because a test's own callback can block indefinitely.
-            while (_running > 0 && Monitor.Wait(_gate, Activity.Patience))
+            while (_running > 0 && Monitor.Wait(_gate, Activity.WaitTimeout))
                 continue;
         }
     }
@@ -253,7 +253,7 @@ internal sealed class TestPlatform(TestTime time, Activity activity, TestGroup g
         lock (_gate)
         {
             sockets = [.. _sockets];
-            isApart = _isHeldBack = IsApart;
+            isApart = _isHeldBack = IsIsolated;
         }
         foreach (MemorySocket socket in sockets)
             socket.Hold(isApart);

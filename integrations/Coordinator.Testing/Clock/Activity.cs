@@ -12,7 +12,7 @@ internal sealed class Activity
     /// The maximum real time to wait for running work that starts no other work. After this time, simulated time
     /// advances without waiting for that work.
     /// </summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
@@ -21,7 +21,7 @@ internal sealed class Activity
     /// blocked. A blocked thread might be waiting for simulated time. A lower number could mistake a contended lock or
     /// a thread start on a busy machine for blocking.
     /// </summary>
-    private const int SleepingLooksMax = 10;
+    private const int MaxSleepingLooks = 10;
 
     private static readonly AsyncLocal<Activity?> Current = new(FlowChanged);
 
@@ -46,7 +46,7 @@ internal sealed class Activity
 
     /// <summary>
     /// The number of running work items that simulated time no longer waits for, because they ran longer than
-    /// <see cref="Patience"/>.
+    /// <see cref="WaitTimeout"/>.
     /// </summary>
     private int _givenUp;
     private int _users;
@@ -141,25 +141,25 @@ internal sealed class Activity
         {
             _running--;
             _givenUp = Math.Min(_givenUp, _running);
-            if (IsAtRest())
+            if (IsIdle())
                 Monitor.PulseAll(_gate);
         }
     }
 
     /// <summary>Blocks until all counted threads are idle or blocked.</summary>
-    public void WaitForRest()
+    public void WaitUntilIdle()
     {
         lock (_gate)
         {
             TimeSpan waited = TimeSpan.Zero;
-            while (!IsAtRest())
+            while (!IsIdle())
             {
                 long seen = Version;
-                bool isTold = Monitor.Wait(_gate, LookInterval);
-                waited = isTold || Version != seen ? TimeSpan.Zero : waited + LookInterval;
-                if (waited >= Patience)
+                bool isReported = Monitor.Wait(_gate, LookInterval);
+                waited = isReported || Version != seen ? TimeSpan.Zero : waited + LookInterval;
+                if (waited >= WaitTimeout)
                     _givenUp = _running;
-                if (!isTold && _threads.Count(IsAsleep) == _running)
+                if (!isReported && _threads.Count(IsAsleep) == _running)
                 {
                     foreach (Thread thread in _threads)
                         _asleep[thread] = _asleep.GetValueOrDefault(thread) + 1;
@@ -168,13 +168,13 @@ internal sealed class Activity
         }
     }
 
-    private bool IsAtRest()
+    private bool IsIdle()
     {
         if (_running <= _givenUp)
             return true;
         foreach (Thread awake in _asleep.Keys.Where(thread => !IsAsleep(thread)).ToArray())
             _asleep.Remove(awake);
-        return _running <= _asleep.Values.Count(looks => looks >= SleepingLooksMax);
+        return _running <= _asleep.Values.Count(looks => looks >= MaxSleepingLooks);
     }
 
     private static bool IsAsleep(Thread thread) => (thread.ThreadState & ThreadState.WaitSleepJoin) != 0;

@@ -22,7 +22,7 @@ internal sealed class PoolEvents : EventListener
     }
 
     /// <summary>Whether any thread pool event has been received.</summary>
-    public static bool AreHeard => _areHeard;
+    public static bool AreReceived => _areHeard;
 
     /// <summary>Starts listening for the lifetime of the process.</summary>
     public static void Listen() => _ = OfProcess.Value;

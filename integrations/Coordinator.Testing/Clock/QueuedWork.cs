@@ -13,15 +13,15 @@ internal sealed class QueuedWork
     /// <summary>
     /// The factor by which the timeout for waiting for a queued work item shrinks each time it expires.
     /// </summary>
-    private const int PatienceDivisor = 4;
+    private const int TimeoutDivisor = 4;
 
     /// <summary>
     /// The maximum number of times that the wait for queued work is repeated while the thread pool has no free thread
     /// to run that work.
     /// </summary>
-    private const int StarvedWaitsMax = 30;
+    private const int MaxStarvedWaits = 30;
 
-    private static readonly TimeSpan PatienceMin = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan MinTimeout = TimeSpan.FromMilliseconds(1);
     private static readonly ConcurrentDictionary<long, Item> InPool = [];
     private static readonly ConditionalWeakTable<Thread, QueuedWork> OwnThreads = [];
 
@@ -43,8 +43,8 @@ internal sealed class QueuedWork
 
     private readonly object _gate = new();
     private readonly HashSet<Item> _open = [];
-    private TimeSpan _queuedPatience = Activity.Patience;
-    private TimeSpan _takenPatience = Activity.Patience;
+    private TimeSpan _queuedTimeout = Activity.WaitTimeout;
+    private TimeSpan _takenTimeout = Activity.WaitTimeout;
 
     public QueuedWork() => PoolEvents.Listen();
 
@@ -52,7 +52,7 @@ internal sealed class QueuedWork
     /// Whether every work item that the test has queued was tracked until it ended. If so, the thread pool itself does
     /// not have to be inspected.
     /// </summary>
-    public bool IsComplete => PoolEvents.AreHeard && _queuedPatience == Activity.Patience && _takenPatience == Activity.Patience;
+    public bool IsComplete => PoolEvents.AreReceived && _queuedTimeout == Activity.WaitTimeout && _takenTimeout == Activity.WaitTimeout;
 
     /// <summary>Records that a work item was queued to the thread pool. It is called on the queuing thread.</summary>
     public static void Enqueued(long id)
@@ -121,7 +121,7 @@ internal sealed class QueuedWork
     /// work item with an execution context from outside the test is not detected. The timeout for each kind shrinks
     /// whenever it expires.
     /// </summary>
-    public void WaitForRest()
+    public void WaitUntilIdle()
     {
         lock (_gate)
         {
@@ -129,12 +129,12 @@ internal sealed class QueuedWork
             {
                 Item[] before = [.. _open];
                 int taken = before.Count(item => item.IsTaken);
-                if (Monitor.Wait(_gate, taken > 0 ? _takenPatience : _queuedPatience) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
+                if (Monitor.Wait(_gate, taken > 0 ? _takenTimeout : _queuedTimeout) || !_open.SetEquals(before) || before.Count(item => item.IsTaken) != taken)
                     continue;
                 if (taken > 0)
-                    GiveUp(item => item.IsTaken, ref _takenPatience);
-                else if (ThreadPool.PendingWorkItemCount == 0 || ++starved >= StarvedWaitsMax)
-                    GiveUp(_ => true, ref _queuedPatience);
+                    GiveUp(item => item.IsTaken, ref _takenTimeout);
+                else if (ThreadPool.PendingWorkItemCount == 0 || ++starved >= MaxStarvedWaits)
+                    GiveUp(_ => true, ref _queuedTimeout);
             }
         }
     }
@@ -154,14 +154,14 @@ internal sealed class QueuedWork
         return item;
     }
 
-    private void GiveUp(Func<Item, bool> isUnheard, ref TimeSpan patience)
+    private void GiveUp(Func<Item, bool> isUnheard, ref TimeSpan timeout)
     {
         foreach (Item item in _open.Where(isUnheard).ToArray())
         {
             InPool.TryRemove(KeyValuePair.Create(item.Id, item));
             _open.Remove(item);
         }
-        patience = patience / PatienceDivisor > PatienceMin ? patience / PatienceDivisor : PatienceMin;
+        timeout = timeout / TimeoutDivisor > MinTimeout ? timeout / TimeoutDivisor : MinTimeout;
     }
 
     private sealed class Item(QueuedWork owner, long id) : IDisposable

@@ -62,9 +62,9 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
         CreateTimer(_ => callback(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan, isClusters: true, () => { });
 
     private TestTimer CreateTimer(
-        TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period, bool isClusters, Action told)
+        TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period, bool isClusters, Action reported)
     {
-        TestTimer timer = new(this, isClusters, told);
+        TestTimer timer = new(this, isClusters, reported);
         timer.Begin(base.CreateTimer(_ => timer.Fire(callback, state), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
         lock (_gate)
             _timers.Add(timer);
@@ -72,7 +72,7 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
         return timer;
     }
 
-    private sealed class TestTimer(TestTime time, bool isClusters, Action told) : ITimer
+    private sealed class TestTimer(TestTime time, bool isClusters, Action reported) : ITimer
     {
         private ITimer _inner = null!;
         private TimeSpan _period;
@@ -87,7 +87,7 @@ internal sealed class TestTime(DateTimeOffset start, Activity activity) : FakeTi
         {
             lock (time._gate)
                 DueAt = _period > TimeSpan.Zero ? DueAt + _period : DateTimeOffset.MaxValue;
-            told();
+            reported();
             callback(state);
         }
 

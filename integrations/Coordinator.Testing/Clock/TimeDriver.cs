@@ -19,12 +19,12 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     /// When a test skips time, gaps between timers up to this length are not skipped. They pass normally, for the
     /// cluster as well as for application code.
     /// </summary>
-    private static readonly TimeSpan WholeMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxWhole = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan QueuePatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan QueueTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lock _oneAtATime = new();
-    private readonly PoolRest _poolRest = new();
+    private readonly PoolIdleDetector _poolIdle = new();
     private int _waiting;
     private long _settled = -1;
     private volatile bool _isDisposed;
@@ -36,7 +36,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     /// <summary>
     /// Advances from timer to timer whenever all work is idle, until <paramref name="upTo"/> has elapsed.
     /// </summary>
-    public void MoveByItself(TimeSpan upTo)
+    public void StartAutoAdvance(TimeSpan upTo)
     {
         DateTimeOffset end = time.GetUtcNow() + upTo;
         activity.Queued.Start(new Thread(() => MoveUntil(end)) { IsBackground = true, Name = "Coordinator test time, automatic" });
@@ -147,7 +147,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
             DateTimeOffset next = time.NextDue(isApplications: true) is { } due && due < end ? due : end;
             // Skip only long gaps. Code that waits on a short timer might be waiting for the cluster, so let a short
             // gap pass for the cluster too.
-            if (next - now > WholeMax)
+            if (next - now > MaxWhole)
                 time.Skip(next - now);
             else
                 Advance(next > now ? next - now : TimeSpan.Zero, settle);
@@ -161,14 +161,14 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
         for (int quiet = 0; activity.Version != _settled && quiet < QuietRounds;)
         {
             long seen = activity.Version;
-            activity.WaitForRest();
-            activity.Queued.WaitForRest();
+            activity.WaitUntilIdle();
+            activity.Queued.WaitUntilIdle();
             bool isCertain = activity.Queued.IsComplete || PassThroughQueues(ref context);
             quiet = activity.Version != seen ? 0 : isCertain ? QuietRounds : quiet + 1;
             if (quiet < QuietRounds)
                 continue;
             _settled = seen;
-            _poolRest.Learn();
+            _poolIdle.Learn();
         }
     }
 
@@ -181,14 +181,14 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     /// </returns>
     private bool PassThroughQueues(ref SynchronizationContext? context)
     {
-        bool isPoolAtRest = _poolRest.IsSeen();
-        if (!isPoolAtRest)
+        bool isPoolIdle = _poolIdle.IsSeen();
+        if (!isPoolIdle)
             PassThroughPool();
         else if (context is not null)
             Thread.Yield();
         if (context is not null && !PassThrough(context))
             context = null;
-        return isPoolAtRest && context is null;
+        return isPoolIdle && context is null;
     }
 
     /// <summary>
@@ -206,7 +206,7 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
                 queued.Set();
             },
             passed, preferLocal: false);
-        passed.Wait(QueuePatience);
+        passed.Wait(QueueTimeout);
         Thread.Yield();
     }
 
@@ -218,6 +218,6 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     {
         ManualResetEventSlim passed = new(false, spinCount: 0);
         context.Post(static queued => ((ManualResetEventSlim)queued!).Set(), passed);
-        return passed.Wait(QueuePatience);
+        return passed.Wait(QueueTimeout);
     }
 }

@@ -52,7 +52,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
     /// <summary>
     /// Notifies the client that a session has ended, if the session was kept alive over this connection.
     /// </summary>
-    public void Tell(EndedSession ended)
+    public void Report(EndedSession ended)
     {
         if (!_sessions.Remove(ended.SessionId))
             return;
@@ -103,7 +103,7 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
                 Watch(id, frame.Group, frame.Watch);
                 break;
             case ClientFrame.BodyOneofCase.Cluster:
-                GroupAdministrator.Ask(group, silo, frame.Cluster, answer => Send(new ServerFrame { CorrelationId = id, Cluster = answer }));
+                GroupAdministrator.Ask(group, silo, frame.Cluster, response => Send(new ServerFrame { CorrelationId = id, Cluster = response }));
                 break;
             case ClientFrame.BodyOneofCase.Abandon:
                 if (_abandon.Remove(id, out Action? abandon))
@@ -117,61 +117,61 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         // Overwrite any identity that the client sent, because a client cannot choose its identity.
         command.Identity = new Identity();
         command.Caller = "";
-        if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } refusal)
+        if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } rejection)
         {
-            Answer(id, command, CommandRequest.Refused(refusal.Code, refusal.Message));
+            Response(id, command, CommandRequest.Rejected(rejection.Code, rejection.Message));
             return;
         }
-        CommandRequest request = new(group, silo, command, answer => Answer(id, command, answer));
+        CommandRequest request = new(group, silo, command, response => Response(id, command, response));
         _abandon[id] = request.Abandon;
         request.Begin();
     }
 
-    private void Answer(long id, Command command, CommandAnswer answer)
+    private void Response(long id, Command command, CommandAnswer response)
     {
         _abandon.Remove(id);
         if (command.OperationCase is not (Command.OperationOneofCase.CreateSession or Command.OperationOneofCase.EndSession) && group.TakeLoss())
             Break("The connection was lost before the response arrived.");
         else
-            Send(new ServerFrame { CorrelationId = id, Command = answer });
+            Send(new ServerFrame { CorrelationId = id, Command = response });
     }
 
     private void Ask(long id, int toGroup, Query query)
     {
         query.Identity = new Identity();
-        if ((QueryRules.Check(query) ?? GroupRules.Route(query, toGroup, 1).Refusal) is { } refusal)
+        if ((QueryRules.Check(query) ?? GroupRules.Route(query, toGroup, 1).Refusal) is { } rejection)
         {
-            Answer(Refuse(refusal.Code, refusal.Message));
+            Response(Reject(rejection.Code, rejection.Message));
             return;
         }
         // A serializable read is served by the silo that the client is connected to.
         if (query.Serializable)
-            silo.Post(machine => machine.Submit(new QueryCall(query, Answer)));
+            silo.Post(machine => machine.Submit(new QueryCall(query, Response)));
         else
-            Route((machine, done) => machine.Submit(new QueryCall(query, done)), answer => answer.Error, Refuse, id, Answer);
+            Route((machine, done) => machine.Submit(new QueryCall(query, done)), response => response.Error, Reject, id, Response);
 
-        static QueryAnswer Refuse(ErrorCode code, string message) => new() { Error = code, Message = message };
+        static QueryAnswer Reject(ErrorCode code, string message) => new() { Error = code, Message = message };
 
-        void Answer(QueryAnswer answer) => Send(new ServerFrame { CorrelationId = id, Query = answer });
+        void Response(QueryAnswer response) => Send(new ServerFrame { CorrelationId = id, Query = response });
     }
 
     private void KeepAlive(long id, long sessionId) => Route(
-        (machine, done) => machine.Submit(new KeepAliveCall(sessionId, new Identity(), done)), answer => answer.Error,
-        (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code }, id, answer =>
+        (machine, done) => machine.Submit(new KeepAliveCall(sessionId, new Identity(), done)), response => response.Error,
+        (code, _) => new KeepAliveAnswer { SessionId = sessionId, Error = code }, id, response =>
         {
-            if (answer.Error == ErrorCode.Ok)
+            if (response.Error == ErrorCode.Ok)
                 _sessions.Add(sessionId);
-            else if (answer.Error == ErrorCode.PermissionDenied)
-                answer.Error = ErrorCode.SessionNotFound;
-            Send(new ServerFrame { CorrelationId = id, KeepAlive = answer });
+            else if (response.Error == ErrorCode.PermissionDenied)
+                response.Error = ErrorCode.SessionNotFound;
+            Send(new ServerFrame { CorrelationId = id, KeepAlive = response });
         });
 
     private void Watch(long id, int toGroup, Watch watch)
     {
         watch.Identity = new Identity();
-        if ((WatchRules.Check(watch) ?? GroupRules.Route(watch, toGroup, 1).Refusal) is { } refusal)
+        if ((WatchRules.Check(watch) ?? GroupRules.Route(watch, toGroup, 1).Refusal) is { } rejection)
         {
-            Send(new ServerFrame { CorrelationId = id, WatchPage = new WatchPage { Error = refusal.Code, Message = refusal.Message } });
+            Send(new ServerFrame { CorrelationId = id, WatchPage = new WatchPage { Error = rejection.Code, Message = rejection.Message } });
             return;
         }
         SiloWatch served = new(group, silo, watch, page =>
@@ -184,14 +184,14 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         served.Ask();
     }
 
-    private void Route<TAnswer>(
-        Action<Replica.ReplicaMachine, Action<TAnswer>> submit, Func<TAnswer, ErrorCode> errorOf, Func<ErrorCode, string, TAnswer> refuse,
-        long id, Action<TAnswer> answered)
+    private void Route<TResponse>(
+        Action<Replica.ReplicaMachine, Action<TResponse>> submit, Func<TResponse, ErrorCode> errorOf, Func<ErrorCode, string, TResponse> reject,
+        long id, Action<TResponse> responded)
     {
-        RoutedRequest<TAnswer> request = new(group, silo, submit, errorOf, refuse, isSafeToRepeat: true, answer =>
+        RoutedRequest<TResponse> request = new(group, silo, submit, errorOf, reject, isSafeToRepeat: true, response =>
         {
             _abandon.Remove(id);
-            answered(answer);
+            responded(response);
         });
         _abandon[id] = request.Abandon;
         request.Begin();

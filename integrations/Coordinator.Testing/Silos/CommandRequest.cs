@@ -13,17 +13,17 @@ internal sealed class CommandRequest
     private readonly TestGroup _group;
     private readonly TestSilo _silo;
     private readonly Command _command;
-    private readonly Action<CommandAnswer> _answered;
+    private readonly Action<CommandAnswer> _responded;
     private readonly RoutedRequest<CommandAnswer> _request;
     private bool _isOver;
 
-    public CommandRequest(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> answered)
+    public CommandRequest(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> responded)
     {
-        (_group, _silo, _command, _answered) = (group, silo, command, answered);
+        (_group, _silo, _command, _responded) = (group, silo, command, responded);
         _request = Route(command, End);
     }
 
-    public static CommandAnswer Refused(ErrorCode code, string message) =>
+    public static CommandAnswer Rejected(ErrorCode code, string message) =>
         new() { Result = new CommandResult { Error = code }, Message = message };
 
     public void Begin()
@@ -39,9 +39,9 @@ internal sealed class CommandRequest
         _request.Abandon();
     }
 
-    private RoutedRequest<CommandAnswer> Route(Command command, Action<CommandAnswer> answered) => new(
-        _group, _silo, (machine, done) => machine.Submit(new CommandCall(command, done)), answer => answer.Result.Error,
-        Refused, isSafeToRepeat: false, answered);
+    private RoutedRequest<CommandAnswer> Route(Command command, Action<CommandAnswer> responded) => new(
+        _group, _silo, (machine, done) => machine.Submit(new CommandCall(command, done)), response => response.Result.Error,
+        Rejected, isSafeToRepeat: false, responded);
 
     private void EndWait()
     {
@@ -57,17 +57,17 @@ internal sealed class CommandRequest
         Route(cancel, WaitEnded).Begin();
     }
 
-    private void WaitEnded(CommandAnswer answer)
+    private void WaitEnded(CommandAnswer response)
     {
-        switch (answer.Result)
+        switch (response.Result)
         {
             case { Outcome: Outcome.Granted or Outcome.Released }:
-                End(answer);
+                End(response);
                 break;
             case { Outcome: Outcome.Cancelled }:
-                CommandAnswer notAcquired = Refused(ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, _command));
+                CommandAnswer notAcquired = Rejected(ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, _command));
                 notAcquired.Result.Outcome = Outcome.NotAcquired;
-                notAcquired.Position = answer.Position;
+                notAcquired.Position = response.Position;
                 End(notAcquired);
                 break;
             // The cancellation has not been recorded in the log yet, so retry it. Any other outcome is reported by the
@@ -78,11 +78,11 @@ internal sealed class CommandRequest
         }
     }
 
-    private void End(CommandAnswer answer)
+    private void End(CommandAnswer response)
     {
         if (_isOver)
             return;
         Abandon();
-        _answered(answer);
+        _responded(response);
     }
 }

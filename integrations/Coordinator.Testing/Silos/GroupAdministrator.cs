@@ -10,30 +10,30 @@ namespace Coordinator.Testing.Silos;
 /// </summary>
 internal static class GroupAdministrator
 {
-    public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> answered)
+    public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> responded)
     {
-        if ((ClusterRules.Check(request) ?? GroupRules.Check(request.Group, 1)) is { } refusal)
+        if ((ClusterRules.Check(request) ?? GroupRules.Check(request.Group, 1)) is { } rejection)
         {
-            answered(new ClusterAnswer { Error = refusal.Code, Message = refusal.Message });
+            responded(new ClusterAnswer { Error = rejection.Code, Message = rejection.Message });
             return;
         }
         switch (request.RequestCase)
         {
             case ClusterRequest.RequestOneofCase.Describe:
-                answered(Describe(group, silo));
+                responded(Describe(group, silo));
                 break;
             case ClusterRequest.RequestOneofCase.TransferLeadership:
-                TransferLeader(group, silo, request.TransferLeadership.ToPeerId, answered);
+                TransferLeader(group, silo, request.TransferLeadership.ToPeerId, responded);
                 break;
             case ClusterRequest.RequestOneofCase.ConfirmUpgrade:
-                Confirm(group, silo, request.ConfirmUpgrade.Level, answered);
+                Confirm(group, silo, request.ConfirmUpgrade.Level, responded);
                 break;
             case ClusterRequest.RequestOneofCase.ReportInstance:
             case ClusterRequest.RequestOneofCase.FindInstances:
-                answered(AskAboutInstances(group, silo, request));
+                responded(AskAboutInstances(group, silo, request));
                 break;
             default:
-                answered(new ClusterAnswer
+                responded(new ClusterAnswer
                 {
                     Error = ErrorCode.PeerChangeRefused,
                     Message = "The peers of a test cluster cannot be changed.",
@@ -56,25 +56,25 @@ internal static class GroupAdministrator
         return new ClusterAnswer { Instances = reports };
     }
 
-    private static void TransferLeader(TestGroup group, TestSilo silo, long to, Action<ClusterAnswer> answered)
+    private static void TransferLeader(TestGroup group, TestSilo silo, long to, Action<ClusterAnswer> responded)
     {
         TestSilo? leader = group.LeaderFor(silo);
         TestSilo? next = group.Silos.FirstOrDefault(other => to == 0 ? other != leader && leader?.Reaches(other) == true : other.Number == to);
         if (leader is null || next is null || !leader.Reaches(next))
         {
             ErrorCode code = leader is null ? ErrorCode.NoQuorum : ErrorCode.PeerNotFound;
-            answered(new ClusterAnswer { Error = code, Message = ErrorText.Of(code) });
+            responded(new ClusterAnswer { Error = code, Message = ErrorText.Of(code) });
             return;
         }
         leader.Post(machine => machine.TransferLeadership(next.Peer));
-        group.Afterwards(() => answered(Describe(group, silo)));
+        group.Afterwards(() => responded(Describe(group, silo)));
     }
 
-    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> answered) => new CommandRequest(
+    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> responded) => new CommandRequest(
         group, silo, new Command { Identity = new Identity { Operator = true }, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } },
-        answer => answered(answer.Result.Error == ErrorCode.Ok
+        response => responded(response.Result.Error == ErrorCode.Ok
             ? Describe(group, silo)
-            : new ClusterAnswer { Error = answer.Result.Error, Message = answer.Message })).Begin();
+            : new ClusterAnswer { Error = response.Result.Error, Message = response.Message })).Begin();
 
     private static ClusterAnswer Describe(TestGroup group, TestSilo silo)
     {

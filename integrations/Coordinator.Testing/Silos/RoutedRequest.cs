@@ -17,17 +17,17 @@ internal interface IRoutedRequest
 /// that might have been proposed is never proposed again (safety rule 15).
 /// </summary>
 /// <param name="submit">Submits the request to the leader's replica.</param>
-/// <param name="refuse">Creates an error response.</param>
+/// <param name="reject">Creates an error response.</param>
 /// <param name="isSafeToRepeat">Whether the request can be repeated without side effects.</param>
-internal sealed class RoutedRequest<TAnswer>(
-    TestGroup group, TestSilo silo, Action<ReplicaMachine, Action<TAnswer>> submit, Func<TAnswer, ErrorCode> errorOf,
-    Func<ErrorCode, string, TAnswer> refuse, bool isSafeToRepeat, Action<TAnswer> answered) : IRoutedRequest
+internal sealed class RoutedRequest<TResponse>(
+    TestGroup group, TestSilo silo, Action<ReplicaMachine, Action<TResponse>> submit, Func<TResponse, ErrorCode> errorOf,
+    Func<ErrorCode, string, TResponse> reject, bool isSafeToRepeat, Action<TResponse> responded) : IRoutedRequest
 {
     private const long LeaderTimeoutUs = 5_000_000;
     private const long RetryUs = 50_000;
 
     private readonly long _startedUs = group.NowUs;
-    private TestSilo? _refused;
+    private TestSilo? _rejected;
     private TestSilo? _asked;
     private int _attempt;
     private bool _isOver;
@@ -47,7 +47,7 @@ internal sealed class RoutedRequest<TAnswer>(
         if (isSafeToRepeat)
             Ask();
         else
-            End(refuse(ErrorCode.OutcomeUnknown, "The leading server stopped responding."));
+            End(reject(ErrorCode.OutcomeUnknown, "The leading server stopped responding."));
     }
 
     /// <summary>Abandons the request because its response is no longer needed.</summary>
@@ -66,40 +66,40 @@ internal sealed class RoutedRequest<TAnswer>(
             if (group.NowUs - _startedUs < LeaderTimeoutUs)
                 group.After(RetryUs, Ask);
             else
-                End(refuse(ErrorCode.NoQuorum, "The group currently has no leader. The request was not proposed."));
+                End(reject(ErrorCode.NoQuorum, "The group currently has no leader. The request was not proposed."));
             return;
         }
         int attempt = ++_attempt;
         _asked = leader;
-        leader.Post(machine => submit(machine, answer =>
+        leader.Post(machine => submit(machine, response =>
         {
             if (attempt == _attempt)
-                Answered(leader, answer);
+                Responded(leader, response);
         }));
     }
 
-    private void Answered(TestSilo leader, TAnswer answer)
+    private void Responded(TestSilo leader, TResponse response)
     {
         _asked = null;
-        if (errorOf(answer) is not (ErrorCode.NotLeader or ErrorCode.Quarantined))
+        if (errorOf(response) is not (ErrorCode.NotLeader or ErrorCode.Quarantined))
         {
-            End(answer);
+            End(response);
             return;
         }
         // Retry at the same simulated instant, because another silo might be just about to become the leader. If the
         // same silo rejects the request twice, wait before retrying.
-        if (_refused == leader)
+        if (_rejected == leader)
             group.After(RetryUs, Ask);
         else
             group.Afterwards(Ask);
-        _refused = leader;
+        _rejected = leader;
     }
 
-    private void End(TAnswer answer)
+    private void End(TResponse response)
     {
         if (_isOver)
             return;
         Abandon();
-        answered(answer);
+        responded(response);
     }
 }

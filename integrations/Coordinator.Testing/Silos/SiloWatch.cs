@@ -10,7 +10,7 @@ internal sealed class SiloWatch(TestGroup group, TestSilo silo, Watch watch, Act
 
     protected override WatchTicket Submit(Watch next)
     {
-        WatchCall call = new(next, Answered);
+        WatchCall call = new(next, Responded);
         silo.Post(machine => machine.Submit(call));
         return call;
     }

@@ -24,7 +24,7 @@ internal sealed class TestGroup : IDisposable
     /// </summary>
     private const long CampaignTurnUs = 150_000;
 
-    private const int TurnsMax = 1_000_000;
+    private const int MaxTurns = 1_000_000;
     private static readonly Term FirstTerm = new(1);
 
     private readonly Lock _gate = new();
@@ -38,7 +38,7 @@ internal sealed class TestGroup : IDisposable
     private long _tickUs;
     private bool _isWorking;
     private bool _isDueAgain;
-    private int _answersToLose;
+    private int _responsesToLose;
 
     public TestGroup(TestTime time, int silos)
     {
@@ -182,13 +182,13 @@ internal sealed class TestGroup : IDisposable
     /// </summary>
     public void Afterwards(Action action) => _afterwards.Enqueue(action);
 
-    public void LoseAnswers(int count)
+    public void LoseResponses(int count)
     {
         lock (_gate)
-            _answersToLose = count;
+            _responsesToLose = count;
     }
 
-    public bool TakeLoss() => _answersToLose > 0 && _answersToLose-- > 0;
+    public bool TakeLoss() => _responsesToLose > 0 && _responsesToLose-- > 0;
 
     public void Dispose()
     {
@@ -249,7 +249,7 @@ internal sealed class TestGroup : IDisposable
                 due();
                 isBusy = true;
             }
-            if (++turns > TurnsMax)
+            if (++turns > MaxTurns)
                 throw new InvalidOperationException("The replicas did not become idle. This is a bug in Coordinator.Testing.");
         }
         foreach (TestSilo silo in Silos)

@@ -86,18 +86,18 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         foreach (Envelope envelope in effects.Send)
             group.Send(this, envelope);
         Store(effects);
-        foreach ((CommandTicket ticket, Contracts.CommandAnswer answer) in effects.Completed)
-            (ticket as CommandCall)?.Answer(answer);
-        foreach ((QueryTicket ticket, Contracts.QueryAnswer answer) in effects.Answered)
-            ((QueryCall)ticket).Answer(answer);
+        foreach ((CommandTicket ticket, Contracts.CommandAnswer response) in effects.Completed)
+            (ticket as CommandCall)?.Response(response);
+        foreach ((QueryTicket ticket, Contracts.QueryAnswer response) in effects.Answered)
+            ((QueryCall)ticket).Response(response);
         foreach ((WatchTicket ticket, Contracts.WatchPage page) in effects.WatchesAnswered)
-            ((WatchCall)ticket).Answer(page);
-        foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer answer) in effects.KeptAlive)
-            ((KeepAliveCall)ticket).Answer(answer);
+            ((WatchCall)ticket).Response(page);
+        foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer response) in effects.KeptAlive)
+            ((KeepAliveCall)ticket).Response(response);
         foreach (Replica.State.EndedSession ended in effects.SessionsEnded)
         {
             foreach (ClientConnection connection in _connections)
-                connection.Tell(ended);
+                connection.Report(ended);
         }
     }
 
@@ -117,8 +117,8 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         }
         if (effects.SnapshotInForce is { } inForce)
             row.KeepOnly(inForce);
-        if (effects.RecordWitness is { } witness)
-            Post(machine => machine.WitnessRecorded(witness.Mark));
+        if (effects.RecordWitness is { } marker)
+            Post(machine => machine.WitnessRecorded(marker.Mark));
         if (effects.Reactivate is not null || effects.Halted)
             throw new InvalidOperationException($"The replica of {Name} stopped unexpectedly: {Machine!.Detail}");
     }

@@ -5,23 +5,23 @@ using Google.Protobuf;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>A command that is submitted to a replica, together with the callback that receives its response.</summary>
-internal sealed class CommandCall(Command command, Action<CommandAnswer> answered) : CommandTicket(command, command.ToByteArray())
+internal sealed class CommandCall(Command command, Action<CommandAnswer> responded) : CommandTicket(command, command.ToByteArray())
 {
-    public void Answer(CommandAnswer answer) => answered(answer);
+    public void Response(CommandAnswer response) => responded(response);
 }
 
-internal sealed class QueryCall(Query query, Action<QueryAnswer> answered) : QueryTicket(query)
+internal sealed class QueryCall(Query query, Action<QueryAnswer> responded) : QueryTicket(query)
 {
-    public void Answer(QueryAnswer answer) => answered(answer);
+    public void Response(QueryAnswer response) => responded(response);
 }
 
-internal sealed class KeepAliveCall(long sessionId, Identity identity, Action<KeepAliveAnswer> answered)
+internal sealed class KeepAliveCall(long sessionId, Identity identity, Action<KeepAliveAnswer> responded)
     : KeepAliveTicket(sessionId, identity)
 {
-    public void Answer(KeepAliveAnswer answer) => answered(answer);
+    public void Response(KeepAliveAnswer response) => responded(response);
 }
 
-internal sealed class WatchCall(Watch watch, Action<WatchPage> answered) : WatchTicket(watch)
+internal sealed class WatchCall(Watch watch, Action<WatchPage> responded) : WatchTicket(watch)
 {
-    public void Answer(WatchPage page) => answered(page);
+    public void Response(WatchPage page) => responded(page);
 }

@@ -99,7 +99,7 @@ internal sealed class CompareCommand
                 figures[contender] = await MeasureAsync(row, contender, round);
             rounds.Add((figures[coordinator], figures[etcd]));
         }
-        return RowResult.OfRivals(row, coordinator.Name, rounds);
+        return RowResult.OfContenders(row, coordinator.Name, rounds);
     }
 
     private async Task<RowResult> MeasureAloneAsync(Row row, PostgresContender postgres)

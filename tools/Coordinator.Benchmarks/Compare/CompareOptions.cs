@@ -5,8 +5,8 @@ namespace Coordinator.Benchmarks.Compare;
 /// <summary>The command-line options of the <c>compare</c> command.</summary>
 internal sealed record CompareOptions
 {
-    private const int SecondsMax = 600;
-    private const int RoundsMax = 100;
+    private const int MaxSeconds = 600;
+    private const int MaxRounds = 100;
 
     public static string Usage { get; } =
         $"""
@@ -14,9 +14,9 @@ internal sealed record CompareOptions
           --rows LIST       comma-separated row names; default: all of
                             {string.Join(",\n                    ", Row.Names.Chunk(5).Select(names => string.Join(", ", names)))}
           --hosts LIST      orleans, cluster; default: both
-          --seconds N       duration of each measurement, 1 to {SecondsMax}; default 5
-          --warm-up N       seconds of warm-up load for newly started silos, 1 to {SecondsMax}; default 60
-          --rounds N        number of rounds (medians are reported), 1 to {RoundsMax}; default 3
+          --seconds N       duration of each measurement, 1 to {MaxSeconds}; default 5
+          --warm-up N       seconds of warm-up load for newly started silos, 1 to {MaxSeconds}; default 60
+          --rounds N        number of rounds (medians are reported), 1 to {MaxRounds}; default 3
           --json FILE       write the results to this file
           --plots FOLDER    write SVG plots of latency versus throughput for rows with several worker counts
         """;
@@ -65,11 +65,11 @@ internal sealed record CompareOptions
                 return this with { Rows = [.. Row.All.Where(row => names.Contains(row.Name))] };
             case "--hosts" when Choose(value, Hosts, out problem) is { } hosts:
                 return this with { Hosts = hosts };
-            case "--seconds" when Number(value, SecondsMax, out problem) is { } seconds:
+            case "--seconds" when Number(value, MaxSeconds, out problem) is { } seconds:
                 return this with { Duration = TimeSpan.FromSeconds(seconds) };
-            case "--warm-up" when Number(value, SecondsMax, out problem) is { } seconds:
+            case "--warm-up" when Number(value, MaxSeconds, out problem) is { } seconds:
                 return this with { WarmUp = TimeSpan.FromSeconds(seconds) };
-            case "--rounds" when Number(value, RoundsMax, out problem) is { } rounds:
+            case "--rounds" when Number(value, MaxRounds, out problem) is { } rounds:
                 return this with { Rounds = rounds };
             case "--json":
                 return this with { JsonFile = value };

@@ -86,17 +86,17 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = client.Watches.Watch(cancellationToken: ended);
                 for (int i = 0; i < row.Workers / clients.Length; i++)
                     await stream.RequestStream.WriteAsync(new WatchRequest { Create = new WatchRequest.Types.Create { Key = put.Key } }, ended);
-                await foreach (WatchResponse answer in stream.ResponseStream.ReadAllAsync(ended))
+                await foreach (WatchResponse response in stream.ResponseStream.ReadAllAsync(ended))
                 {
-                    if (answer.Canceled)
+                    if (response.Canceled)
                         throw new InvalidOperationException("etcd canceled a watch.");
-                    if (answer.Created || answer.Events.Count > 0)
+                    if (response.Created || response.Events.Count > 0)
                         watchers.Arrive();
                 }
             });
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.TellAllAsync(async () => await clients[0].Keys.PutAsync(put)), [.. clients, watchers]);
+            _ => watchers.NotifyAllAsync(async () => await clients[0].Keys.PutAsync(put)), [.. clients, watchers]);
     }
 }

@@ -6,7 +6,7 @@ namespace Coordinator.Benchmarks.Compare;
 /// </summary>
 internal sealed class FanOut : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _ended = new();
     private readonly List<Task> _loops = [];
@@ -28,9 +28,9 @@ internal sealed class FanOut : IAsyncDisposable
             _allArrived.TrySetResult();
     }
 
-    public Task AllArrivedAsync() => _allArrived.Task.WaitAsync(Patience);
+    public Task AllArrivedAsync() => _allArrived.Task.WaitAsync(WaitTimeout);
 
-    public async Task TellAllAsync(Func<Task> change)
+    public async Task NotifyAllAsync(Func<Task> change)
     {
         if (_allArrived.Task.IsCompletedSuccessfully)
         {

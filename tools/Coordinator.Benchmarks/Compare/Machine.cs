@@ -15,7 +15,8 @@ internal static class Machine
     public static string Problem(IReadOnlyList<Row> rows) =>
         !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
         : rows.Any(row => !row.Baseline) && !HasEtcd
-            ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
+            ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. "
+                + $"Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
         : "";
 
     public static string Description

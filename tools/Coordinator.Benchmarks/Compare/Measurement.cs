@@ -8,13 +8,13 @@ namespace Coordinator.Benchmarks.Compare;
 internal static class Measurement
 {
     private const double OperationsOfProcessorTime = 10_000;
-    private static readonly TimeSpan WarmUpMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxWarmUp = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MemoryInterval = TimeSpan.FromMilliseconds(500);
 
     // The delay prevents a busy loop against a server that fails requests immediately.
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(10);
 
-    public static TimeSpan WarmUpOf(TimeSpan duration) => duration < WarmUpMax ? duration : WarmUpMax;
+    public static TimeSpan WarmUpOf(TimeSpan duration) => duration < MaxWarmUp ? duration : MaxWarmUp;
 
     /// <summary>Puts load on newly started servers without measuring it.</summary>
     public static async Task WarmUpAsync(IContender contender, Row row, TimeSpan duration, CancellationToken cancellationToken)

@@ -8,7 +8,7 @@ namespace Coordinator.Benchmarks.Compare;
 /// </param>
 internal sealed record RowResult(Row Row, string? Host, Figures? Coordinator, Figures? Etcd, Figures? Postgres, double? Ratio)
 {
-    public static RowResult OfRivals(Row row, string host, IReadOnlyList<(Figures Coordinator, Figures Etcd)> rounds) => new(
+    public static RowResult OfContenders(Row row, string host, IReadOnlyList<(Figures Coordinator, Figures Etcd)> rounds) => new(
         row, host, Figures.MedianOf([.. rounds.Select(round => round.Coordinator)]), Figures.MedianOf([.. rounds.Select(round => round.Etcd)]),
         null, Figures.Median(rounds.Select(round => round.Coordinator.OpsPerSecond / round.Etcd.OpsPerSecond)));
 

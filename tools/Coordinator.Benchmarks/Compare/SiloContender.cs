@@ -6,7 +6,7 @@ namespace Coordinator.Benchmarks.Compare;
 /// <summary>Runs the benchmarks against three silos through the .NET client.</summary>
 internal sealed class SiloContender(SiloCluster cluster, string host) : IContender
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LeaseTtl = TimeSpan.FromHours(1);
 
     public string Name => host;
@@ -22,7 +22,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
         if (row.Name == "keepalive")
             return await SiloKeepAlives.PrepareAsync((await cluster.AddressesAsync(cancellationToken))[0], row, cancellationToken);
         CoordinatorClientOptions options = await cluster.ClientOptionsAsync("benchmark", cancellationToken);
-        options.RequestTimeout = Patience;
+        options.RequestTimeout = WaitTimeout;
         CoordinatorClient[] clients = [.. Enumerable.Range(0, row.Connections).Select(_ => new CoordinatorClient(options))];
         try
         {
@@ -74,7 +74,7 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
 
     private static async Task LockOnceAsync(CoordinatorClient client, string name)
     {
-        await using LockHandle handle = await client.Locks.AcquireAsync(name, Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync(name, WaitTimeout);
     }
 
     private static async Task<Workload> PrepareWatchesAsync(
@@ -98,6 +98,6 @@ internal sealed class SiloContender(SiloCluster cluster, string host) : IContend
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.TellAllAsync(() => clients[0].Configuration.PutAsync(key, value)), [.. clients, watchers]);
+            _ => watchers.NotifyAllAsync(() => clients[0].Configuration.PutAsync(key, value)), [.. clients, watchers]);
     }
 }

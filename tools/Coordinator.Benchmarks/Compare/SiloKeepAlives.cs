@@ -31,9 +31,9 @@ internal static class SiloKeepAlives
 
     private static async Task KeepAliveAsync(WireConnection connection, long session)
     {
-        ServerFrame answer = await connection.AskAsync(new ClientFrame { KeepAlive = new SessionKeepAlive { SessionId = session } });
-        if (answer.KeepAlive is not { Error: ErrorCode.Ok })
-            throw new InvalidOperationException($"A keep-alive failed: {answer}");
+        ServerFrame response = await connection.AskAsync(new ClientFrame { KeepAlive = new SessionKeepAlive { SessionId = session } });
+        if (response.KeepAlive is not { Error: ErrorCode.Ok })
+            throw new InvalidOperationException($"A keep-alive failed: {response}");
     }
 
     /// <summary>Ends a session on disposal, so that the session does not affect later benchmarks.</summary>

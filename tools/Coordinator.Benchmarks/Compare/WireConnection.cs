@@ -54,8 +54,8 @@ internal sealed class WireConnection : IAsyncDisposable
     public async Task<ServerFrame> AskAsync(ClientFrame frame)
     {
         frame.CorrelationId = Interlocked.Increment(ref _lastId);
-        TaskCompletionSource<ServerFrame> answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        _open[frame.CorrelationId] = answer;
+        TaskCompletionSource<ServerFrame> response = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _open[frame.CorrelationId] = response;
         byte[] message = new byte[FrameLimits.HeaderBytes + frame.CalculateSize()];
         BinaryPrimitives.WriteInt32LittleEndian(message, message.Length - FrameLimits.HeaderBytes);
         frame.WriteTo(message.AsSpan(FrameLimits.HeaderBytes));
@@ -68,17 +68,17 @@ internal sealed class WireConnection : IAsyncDisposable
         {
             _sending.Release();
         }
-        return await answer.Task.WaitAsync(_ended.Token);
+        return await response.Task.WaitAsync(_ended.Token);
     }
 
     /// <summary>Executes a command.</summary>
     /// <exception cref="InvalidOperationException">The silo rejected the command.</exception>
     public async Task<CommandResult> ExecuteAsync(Command command)
     {
-        CommandAnswer? answer = (await AskAsync(new ClientFrame { Command = command })).Command;
-        return answer?.Result is { Error: ErrorCode.Ok } result
+        CommandAnswer? response = (await AskAsync(new ClientFrame { Command = command })).Command;
+        return response?.Result is { Error: ErrorCode.Ok } result
             ? result
-            : throw new InvalidOperationException($"{command.OperationCase} was rejected: {answer?.Result?.Error} {answer?.Message}");
+            : throw new InvalidOperationException($"{command.OperationCase} was rejected: {response?.Result?.Error} {response?.Message}");
     }
 
     /// <summary>Opens a session whose TTL is long enough to need no keep-alives during a benchmark.</summary>
@@ -126,15 +126,15 @@ internal sealed class WireConnection : IAsyncDisposable
                     throw new WebSocketException(error.Message);
                 foreach (ServerFrame frame in frames)
                 {
-                    if (_open.TryRemove(frame.CorrelationId, out TaskCompletionSource<ServerFrame>? answer))
-                        answer.SetResult(frame);
+                    if (_open.TryRemove(frame.CorrelationId, out TaskCompletionSource<ServerFrame>? response))
+                        response.SetResult(frame);
                 }
             }
         }
         catch (Exception e)
         {
-            foreach (TaskCompletionSource<ServerFrame> answer in _open.Values)
-                answer.TrySetException(e);
+            foreach (TaskCompletionSource<ServerFrame> response in _open.Values)
+                response.TrySetException(e);
         }
     }
 }

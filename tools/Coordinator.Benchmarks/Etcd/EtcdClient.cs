@@ -44,12 +44,12 @@ internal sealed class EtcdClient : IAsyncDisposable
     /// <returns>The new version.</returns>
     public async Task<long> CompareAndSetAsync(ByteString key, ByteString value, long version)
     {
-        TxnResponse answer = await Keys.TxnAsync(new TxnRequest
+        TxnResponse response = await Keys.TxnAsync(new TxnRequest
         {
             Compare = { new Compare { Target = Compare.Types.Target.Version, Key = key, Version = version } },
             Success = { new RequestOp { Put = new PutRequest { Key = key, Value = value } } },
         });
-        return answer.Succeeded ? version + 1 : throw new InvalidOperationException("The key's version does not match the expected version.");
+        return response.Succeeded ? version + 1 : throw new InvalidOperationException("The key's version does not match the expected version.");
     }
 
     public ValueTask DisposeAsync()

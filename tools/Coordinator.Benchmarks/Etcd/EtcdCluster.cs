@@ -16,8 +16,8 @@ internal sealed class EtcdCluster : IFailoverCluster
 
     // Raise the default 2 GiB quota, at which etcd rejects writes. The benchmark never compacts, because that would
     // slow etcd down.
-    private const long BytesMax = 64L << 30;
-    private static readonly TimeSpan StartTimeMax = TimeSpan.FromMinutes(1);
+    private const long MaxBytes = 64L << 30;
+    private static readonly TimeSpan MaxStartTime = TimeSpan.FromMinutes(1);
 
     private readonly List<ServerProcess> _members = [];
     private readonly string _folder = Directory.CreateTempSubdirectory("coordinator-benchmark-etcd-").FullName;
@@ -99,8 +99,8 @@ internal sealed class EtcdCluster : IFailoverCluster
                 return addresses;
             if (_members.FirstOrDefault(member => member.HasExited) is { } ended)
                 throw new InvalidOperationException($"etcd exited:\n{ended.Output}");
-            if (Stopwatch.GetElapsedTime(startedAt) > StartTimeMax)
-                throw new InvalidOperationException($"etcd has no leader after {StartTimeMax}:\n{_members[0].Output}");
+            if (Stopwatch.GetElapsedTime(startedAt) > MaxStartTime)
+                throw new InvalidOperationException($"etcd has no leader after {MaxStartTime}:\n{_members[0].Output}");
             await Task.Delay(100, cancellationToken);
         }
     }
@@ -119,7 +119,7 @@ internal sealed class EtcdCluster : IFailoverCluster
             "--listen-client-urls", _urls[i], "--advertise-client-urls", _urls[i],
             "--listen-peer-urls", _peerUrls[i], "--initial-advertise-peer-urls", _peerUrls[i],
             "--initial-cluster", string.Join(',', _peerUrls.Select((peer, member) => $"member{member}={peer}")),
-            "--initial-cluster-state", "new", "--quota-backend-bytes", $"{BytesMax}",
+            "--initial-cluster-state", "new", "--quota-backend-bytes", $"{MaxBytes}",
             "--logger", "zap", "--log-level", "error",
         ],
         "ETCD_");

@@ -9,7 +9,7 @@ namespace Coordinator.Benchmarks.Etcd;
 /// </summary>
 internal sealed class EtcdFailoverWriter(string[] addresses) : IAsyncDisposable
 {
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(200);
 
     private readonly EtcdClient[] _clients = [.. addresses.Select(address => new EtcdClient(address))];
     private readonly PutRequest _put = new() { Key = ByteString.CopyFromUtf8("bench/failover"), Value = ByteString.CopyFrom(new byte[100]) };
@@ -20,7 +20,7 @@ internal sealed class EtcdFailoverWriter(string[] addresses) : IAsyncDisposable
         while (true)
         {
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(ended);
-            limit.CancelAfter(AnswerMax);
+            limit.CancelAfter(MaxResponse);
             try
             {
                 await _clients[_asked % _clients.Length].Keys.PutAsync(_put, cancellationToken: limit.Token);

@@ -20,8 +20,8 @@ internal sealed class EtcdKeepAlives : IAsyncDisposable
     /// <summary>Renews a lease. Only one renewal per lease may be in flight.</summary>
     public async Task RenewAsync(long lease)
     {
-        TaskCompletionSource<long> answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        _open[lease] = answer;
+        TaskCompletionSource<long> response = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        _open[lease] = response;
         await _sending.WaitAsync();
         try
         {
@@ -31,7 +31,7 @@ internal sealed class EtcdKeepAlives : IAsyncDisposable
         {
             _sending.Release();
         }
-        if (await answer.Task <= 0)
+        if (await response.Task <= 0)
             throw new InvalidOperationException("The lease has expired.");
     }
 
@@ -46,10 +46,10 @@ internal sealed class EtcdKeepAlives : IAsyncDisposable
     {
         try
         {
-            await foreach (LeaseKeepAliveResponse answer in _stream.ResponseStream.ReadAllAsync())
+            await foreach (LeaseKeepAliveResponse response in _stream.ResponseStream.ReadAllAsync())
             {
-                if (_open.TryRemove(answer.Id, out TaskCompletionSource<long>? asked))
-                    asked.SetResult(answer.TtlSeconds);
+                if (_open.TryRemove(response.Id, out TaskCompletionSource<long>? asked))
+                    asked.SetResult(response.TtlSeconds);
             }
         }
         catch (Exception e)

@@ -38,8 +38,8 @@ internal sealed class EtcdLock
 
     public async Task TakeAndReleaseAsync()
     {
-        TxnResponse answer = await _client.Keys.TxnAsync(_acquire);
-        if (answer.Responses is not [_, { Range.Kvs: [_] }])
+        TxnResponse response = await _client.Keys.TxnAsync(_acquire);
+        if (response.Responses is not [_, { Range.Kvs: [_] }])
             throw new InvalidOperationException("The lock was not granted.");
         if ((await _client.Keys.DeleteRangeAsync(_release)).Deleted != 1)
             throw new InvalidOperationException("The lock was lost.");

@@ -6,8 +6,8 @@ namespace Coordinator.Benchmarks.Locks;
 /// <summary>A child process that runs <see cref="LockApplication"/>.</summary>
 internal sealed class ApplicationProcess : IAsyncDisposable
 {
-    private static readonly TimeSpan StartMax = TimeSpan.FromMinutes(2);
-    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MaxStop = TimeSpan.FromSeconds(10);
 
     private readonly Process _process;
     private readonly Channel<string> _said = Channel.CreateUnbounded<string>();
@@ -46,7 +46,7 @@ internal sealed class ApplicationProcess : IAsyncDisposable
         ApplicationProcess application = new(Process.Start(start)!);
         application._process.BeginOutputReadLine();
         application._process.BeginErrorReadLine();
-        await application._said.Reader.ReadAsync().AsTask().WaitAsync(StartMax);
+        await application._said.Reader.ReadAsync().AsTask().WaitAsync(MaxStart);
         return application;
     }
 
@@ -66,8 +66,8 @@ internal sealed class ApplicationProcess : IAsyncDisposable
     {
         if (!_process.HasExited)
             _process.StandardInput.Close();
-        using CancellationTokenSource patience = new(StopMax);
-        await _process.WaitForExitAsync(patience.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        using CancellationTokenSource timeout = new(MaxStop);
+        await _process.WaitForExitAsync(timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _process.Kill();
         await _process.WaitForExitAsync();
         _process.Dispose();

@@ -34,13 +34,13 @@ internal static class LockApplication
                     Say(await MeasureAsync(kind, int.Parse(workers, CultureInfo.InvariantCulture), int.Parse(seconds, CultureInfo.InvariantCulture)));
                     break;
                 case ["hold" or "hold-unwatched"]:
-                    held = await UntilItWorksAsync(() => kind.AcquireAsync(Contested));
+                    held = await RetryAsync(() => kind.AcquireAsync(Contested));
                     if (line == "hold")
                         held.Lost().Register(() => Say("lost"));
                     Say("held");
                     break;
                 case ["write"]:
-                    Say(await UntilItWorksAsync(() => WriteAsync(database, held!.Token)) ? "written" : "refused");
+                    Say(await RetryAsync(() => WriteAsync(database, held!.Token)) ? "written" : "refused");
                     break;
             }
         }
@@ -50,7 +50,7 @@ internal static class LockApplication
     private static void Say(string text) => Console.WriteLine(text);
 
     /// <summary>Retries the operation while the database is unavailable, as an application would.</summary>
-    private static async Task<T> UntilItWorksAsync<T>(Func<Task<T>> operation)
+    private static async Task<T> RetryAsync<T>(Func<Task<T>> operation)
     {
         while (true)
         {

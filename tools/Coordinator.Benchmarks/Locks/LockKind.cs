@@ -49,11 +49,11 @@ internal abstract class LockKind : IAsyncDisposable
     /// <param name="owner">The object whose disposal stops the client, which can be the client itself.</param>
     private sealed class OfClient(CoordinatorClient client, IAsyncDisposable owner) : LockKind
     {
-        private static readonly TimeSpan Patience = TimeSpan.FromMinutes(10);
+        private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(10);
 
         public override async Task<HeldLock> AcquireAsync(string name)
         {
-            LockHandle handle = await client.Locks.AcquireAsync(name, Patience);
+            LockHandle handle = await client.Locks.AcquireAsync(name, WaitTimeout);
             return new HeldLock(handle, handle.FencingToken, () => handle.LostToken);
         }
 

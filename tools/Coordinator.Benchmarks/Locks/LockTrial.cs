@@ -7,16 +7,16 @@ namespace Coordinator.Benchmarks.Locks;
 /// Injects a failure into a lock's holder or database. It reports when another instance acquires the lock, when the
 /// holder learns of the loss, and whether the holder's late write is accepted.
 /// </summary>
-/// <param name="befall">Injects the failure. It receives the holder's process.</param>
-internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befall)
+/// <param name="injectFailure">Injects the failure. It receives the holder's process.</param>
+internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> injectFailure)
 {
     /// <summary>
     /// The maximum time to wait for the lock. It exceeds the grace period for which Coordinator grants no locks after
     /// data loss.
     /// </summary>
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(100);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(100);
 
-    private static readonly TimeSpan ToldMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxNotificationWait = TimeSpan.FromSeconds(30);
 
     public string Name => name;
 
@@ -55,8 +55,8 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befa
         await holder.AskAsync("write");
         Task<string> waiting = next.AskAsync("hold");
         long begun = Stopwatch.GetTimestamp();
-        await befall(holder);
-        bool isGranted = await Task.WhenAny(waiting, Task.Delay(WaitMax)) == waiting;
+        await injectFailure(holder);
+        bool isGranted = await Task.WhenAny(waiting, Task.Delay(MaxWait)) == waiting;
         long grantedAt = Stopwatch.GetTimestamp();
         if (!isGranted)
             return holder.LostAt.IsCompleted ? "the holder lost the lock, and no other instance has acquired it yet" : "the holder keeps the lock";
@@ -66,11 +66,11 @@ internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> befa
         await next.AskAsync("write");
         await holder.SignalAsync("CONT");
         string late = await holder.AskAsync("write");
-        await Task.WhenAny(holder.LostAt, Task.Delay(ToldMax));
-        string told = !holder.LostAt.IsCompleted ? "the holder is never notified"
+        await Task.WhenAny(holder.LostAt, Task.Delay(MaxNotificationWait));
+        string reported = !holder.LostAt.IsCompleted ? "the holder is never notified"
             : holder.LostAt.Result <= grantedAt ? $"the holder was notified {Seconds(holder.LostAt.Result, grantedAt)} s earlier"
             : $"the holder is notified {Seconds(grantedAt, holder.LostAt.Result)} s later";
-        return $"{granted}; {told}; its late write is {(late == "refused" ? "rejected" : "accepted")}";
+        return $"{granted}; {reported}; its late write is {(late == "refused" ? "rejected" : "accepted")}";
     }
 
     private static string Seconds(long from, long to) =>

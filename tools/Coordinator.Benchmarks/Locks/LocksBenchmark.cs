@@ -104,7 +104,8 @@ internal static class LocksBenchmark
         foreach (string kind in LockKind.All)
             Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{kind,-26}{costs[kind].Connections,44}{costs[kind].Mebibytes,24:F0}"));
         double silos = cluster.SiloPids.Sum(pid => ProcessTimes.ResidentBytes(pid)) / (double)(1 << 20);
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"The cluster's three silos use an additional {silos:F0} MiB, and each has its own PostgreSQL."));
+        Console.WriteLine(
+            string.Create(CultureInfo.InvariantCulture, $"The cluster's three silos use an additional {silos:F0} MiB, and each has its own PostgreSQL."));
     }
 
     private static double Number(string text) => double.Parse(text, CultureInfo.InvariantCulture);

@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks.Log;
 /// </summary>
 internal sealed class BenchmarkServers : IAsyncDisposable
 {
-    private static readonly TimeSpan StartTimeMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan MaxStartTime = TimeSpan.FromSeconds(60);
 
     private readonly List<(PrivatePostgres Server, string Folder)> _servers = [];
     private string[] _connectionStrings = [];
@@ -23,7 +23,7 @@ internal sealed class BenchmarkServers : IAsyncDisposable
             for (int i = 0; i < count; i++)
             {
                 string folder = SiloUnderTest.CreateFolder();
-                PostgresOptions options = new(BinFolder: null, RunAs: "postgres", StartTimeMax);
+                PostgresOptions options = new(BinFolder: null, RunAs: "postgres", MaxStartTime);
                 started._servers.Add((new PrivatePostgres(folder, options, NullLogger.Instance, TimeProvider.System), folder));
             }
             started._connectionStrings = await Task.WhenAll(started._servers.Select(one => one.Server.StartAsync(cancellationToken)));

@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks.Log;
 /// </summary>
 internal sealed class GroupInMemory : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly Dictionary<string, SiloGroups> _silos = [];
 
@@ -36,7 +36,7 @@ internal sealed class GroupInMemory : IAsyncDisposable
                 foreach (string other in ids.Where(other => other != id))
                     silo.LinkUp(other);
             }
-            await Task.WhenAll(group._silos.Values.Select(silo => silo.JoinAsync(cancellationToken))).WaitAsync(Patience, cancellationToken);
+            await Task.WhenAll(group._silos.Values.Select(silo => silo.JoinAsync(cancellationToken))).WaitAsync(WaitTimeout, cancellationToken);
             return group;
         }
         catch
@@ -50,7 +50,7 @@ internal sealed class GroupInMemory : IAsyncDisposable
     public async Task<GroupGateway> LeaderAsync(CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         while (true)
         {
             foreach ((string id, SiloGroups silo) in _silos)

@@ -130,9 +130,9 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
         {
             for (long i = Interlocked.Increment(ref next); i <= count; i = Interlocked.Increment(ref next))
             {
-                CommandAnswer answer = await leader.ExecuteAsync(Put(i), stopped);
-                if (answer.Result.Error != ErrorCode.Ok)
-                    throw new InvalidOperationException($"A write was rejected: {answer.Message}");
+                CommandAnswer response = await leader.ExecuteAsync(Put(i), stopped);
+                if (response.Result.Error != ErrorCode.Ok)
+                    throw new InvalidOperationException($"A write was rejected: {response.Message}");
             }
         })));
         return count / Stopwatch.GetElapsedTime(startedAt).TotalSeconds;

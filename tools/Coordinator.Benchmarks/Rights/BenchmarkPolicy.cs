@@ -28,18 +28,18 @@ internal static class BenchmarkPolicy
             new { role = "look", everybody = true },
             new { role = "bench", groups = (string[])["services"] },
         ];
-        using HttpResponseMessage answer = await http.PutAsJsonAsync(new Uri(silo + "/v1/access"), new { roles, bindings }, cancellationToken);
-        await CheckAsync(answer, cancellationToken);
+        using HttpResponseMessage response = await http.PutAsJsonAsync(new Uri(silo + "/v1/access"), new { roles, bindings }, cancellationToken);
+        await CheckAsync(response, cancellationToken);
     }
 
     /// <summary>Creates an access token for the identity.</summary>
     /// <param name="http">A client that sends the operator token.</param>
     public static async Task<string> NewTokenAsync(HttpClient http, string silo, string identity, CancellationToken cancellationToken)
     {
-        using HttpResponseMessage answer = await http.PostAsJsonAsync(
+        using HttpResponseMessage response = await http.PostAsJsonAsync(
             new Uri(silo + "/v1/access/tokens"), new { identity, groups = Groups }, cancellationToken);
-        await CheckAsync(answer, cancellationToken);
-        JsonElement made = await answer.Content.ReadFromJsonAsync<JsonElement>(cancellationToken);
+        await CheckAsync(response, cancellationToken);
+        JsonElement made = await response.Content.ReadFromJsonAsync<JsonElement>(cancellationToken);
         return made.GetProperty("token").GetString()!;
     }
 
@@ -53,9 +53,9 @@ internal static class BenchmarkPolicy
         ],
     };
 
-    private static async Task CheckAsync(HttpResponseMessage answer, CancellationToken cancellationToken)
+    private static async Task CheckAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
-        if (!answer.IsSuccessStatusCode)
-            throw new InvalidOperationException($"{answer.RequestMessage!.RequestUri}: {await answer.Content.ReadAsStringAsync(cancellationToken)}");
+        if (!response.IsSuccessStatusCode)
+            throw new InvalidOperationException($"{response.RequestMessage!.RequestUri}: {await response.Content.ReadAsStringAsync(cancellationToken)}");
     }
 }

@@ -13,15 +13,15 @@ internal sealed class ClusterSecurity : IDisposable
 
     private readonly int _requestsPerSecond;
 
-    private ClusterSecurity(string? folder, bool asksWhoCalls, int requestsPerSecond) =>
-        (_folder, AsksWhoCalls, _requestsPerSecond) = (folder, asksWhoCalls, requestsPerSecond);
+    private ClusterSecurity(string? folder, bool requiresAuthentication, int requestsPerSecond) =>
+        (_folder, RequiresAuthentication, _requestsPerSecond) = (folder, requiresAuthentication, requestsPerSecond);
 
     /// <summary>A configuration without authentication or encryption.</summary>
-    public static ClusterSecurity None { get; } = new(folder: null, asksWhoCalls: false, requestsPerSecond: 0);
+    public static ClusterSecurity None { get; } = new(folder: null, requiresAuthentication: false, requestsPerSecond: 0);
 
     public bool IsEncrypted => _folder is not null;
 
-    public bool AsksWhoCalls { get; }
+    public bool RequiresAuthentication { get; }
 
     /// <summary>
     /// The path of the CA certificate (PEM) for clients, or <see langword="null"/> if TLS is disabled.
@@ -30,12 +30,12 @@ internal sealed class ClusterSecurity : IDisposable
 
     /// <summary>Creates a configuration, with new certificates if TLS is enabled.</summary>
     /// <param name="requestsPerSecond">The quota per caller, or 0 for no quota.</param>
-    public static async Task<ClusterSecurity> MakeAsync(bool isEncrypted, bool asksWhoCalls, int requestsPerSecond = 0)
+    public static async Task<ClusterSecurity> MakeAsync(bool isEncrypted, bool requiresAuthentication, int requestsPerSecond = 0)
     {
         string? folder = isEncrypted ? Directory.CreateTempSubdirectory("coordinator-certificates-").FullName : null;
         if (folder is not null)
             await CertificatesCommand.RunAsync(folder, [], TextWriter.Null);
-        return new ClusterSecurity(folder, asksWhoCalls, requestsPerSecond);
+        return new ClusterSecurity(folder, requiresAuthentication, requestsPerSecond);
     }
 
     public HttpClient NewHttpClient()
@@ -49,7 +49,7 @@ internal sealed class ClusterSecurity : IDisposable
     /// <summary>Returns the silo's command-line arguments for this configuration.</summary>
     public string[] OptionsOf(bool isOrleans) =>
     [
-        .. AsksWhoCalls ? (string[])["--require-authentication", "true"] : [],
+        .. RequiresAuthentication ? (string[])["--require-authentication", "true"] : [],
         .. _requestsPerSecond > 0 ? (string[])["--Coordinator:RequestsPerSecond", $"{_requestsPerSecond}"] : [],
         .. Authority is not { } authority ? (string[])[]
             : ["--certificate", Path.Combine(_folder!, CertificatesCommand.Silo),

@@ -33,8 +33,8 @@ internal static class FairnessBenchmark
     private static async Task RunAsync(bool isOrleans, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
-        using ClusterSecurity free = await ClusterSecurity.MakeAsync(isEncrypted: false, asksWhoCalls: true);
-        using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, asksWhoCalls: true, QuotaPerSecond);
+        using ClusterSecurity free = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true);
+        using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
         await using SiloCluster without = await SiloCluster.StartAsync(isOrleans, free, stopped);
         await using SiloCluster with = await SiloCluster.StartAsync(isOrleans, limited, stopped);
         Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s per tenant", with, stopped)];
@@ -59,8 +59,11 @@ internal static class FairnessBenchmark
                 }
             }
             Console.WriteLine(
-                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");
-            Console.WriteLine($"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"ratio: p50",11}{"p99",6} {"greedy: served/s",21}{"rejected/s",11}");
+                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, "
+                + $"and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");
+            Console.WriteLine(
+                $"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"ratio: p50",11}{"p99",6} "
+                + $"{"greedy: served/s",21}{"rejected/s",11}");
             for (int i = 0; i < sides.Length; i++)
                 Console.WriteLine(Line(sides[i].Name, rounds[i]));
         }
@@ -77,14 +80,14 @@ internal static class FairnessBenchmark
         return $"{name,-18}{Median(one => one.Calm.P50Ms),14:F1}{Median(one => one.Calm.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms),16:F1}{Median(one => one.Greedy.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms / one.Calm.P50Ms),11:F2}{Median(one => one.Greedy.P99Ms / one.Calm.P99Ms),6:F2} "
-            + $"{Median(one => one.Greedy.ServedPerSecond),21:F0}{Median(one => one.Greedy.RefusedPerSecond),10:F0}";
+            + $"{Median(one => one.Greedy.ServedPerSecond),21:F0}{Median(one => one.Greedy.RejectedPerSecond),10:F0}";
     }
 
     /// <summary>
     /// The results of one measurement period: the latency of the nine normal tenants, and the rates at which the
     /// requests of the tenth tenant were served and rejected.
     /// </summary>
-    private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RefusedPerSecond);
+    private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RejectedPerSecond);
 
     private sealed class Side(string name, SiloCluster cluster, CoordinatorClient[] tenants, GreedyTenant greedy) : IAsyncDisposable
     {
@@ -111,11 +114,11 @@ internal static class FairnessBenchmark
             Task<(int Served, int Refused)> asking = greedy.AskAsync(SharePerSecond * (isGreedy ? GreedyTimes : 1), ended.Token);
             double[][] waits = await Task.WhenAll(tenants.Select((client, tenant) => Pace.RunAsync(
                 SharePerSecond, (double)tenant / tenants.Length, () => client.Configuration.PutAsync($"bench/fairness/{tenant}", _value), ended.Token)));
-            (int served, int refused) = await asking;
+            (int served, int rejected) = await asking;
             stopped.ThrowIfCancellationRequested();
             double[] sorted = [.. waits.SelectMany(one => one).Order()];
             return new Slices(
-                sorted[sorted.Length / 2], sorted[(int)(sorted.Length * 0.99)], served / Slice.TotalSeconds, refused / Slice.TotalSeconds);
+                sorted[sorted.Length / 2], sorted[(int)(sorted.Length * 0.99)], served / Slice.TotalSeconds, rejected / Slice.TotalSeconds);
         }
 
         public async ValueTask DisposeAsync()

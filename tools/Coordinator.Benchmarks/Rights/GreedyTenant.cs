@@ -14,7 +14,7 @@ internal sealed class GreedyTenant : IAsyncDisposable
     private const int BurstsPerSecond = 50;
 
     /// <summary>The maximum number of pending requests that one connection allows.</summary>
-    private const int OpenMax = 1000;
+    private const int MaxOpen = 1000;
 
     private static readonly ByteString Value = ByteString.CopyFrom(new byte[100]);
 
@@ -25,14 +25,14 @@ internal sealed class GreedyTenant : IAsyncDisposable
     public static async Task<GreedyTenant> OpenAsync(string address, string? token, CancellationToken cancellationToken) =>
         new(await WireConnection.OpenAsync(address, token, cancellationToken));
 
-    public async Task<(int Served, int Refused)> AskAsync(int perSecond, CancellationToken ended)
+    public async Task<(int Served, int Rejected)> AskAsync(int perSecond, CancellationToken ended)
     {
         long startedAt = Stopwatch.GetTimestamp();
         List<Task<bool>> asked = [];
-        int answered = 0;
+        int responded = 0;
         while (!ended.IsCancellationRequested)
         {
-            while (asked.Count < perSecond * Stopwatch.GetElapsedTime(startedAt).TotalSeconds && asked.Count - Volatile.Read(ref answered) < OpenMax)
+            while (asked.Count < perSecond * Stopwatch.GetElapsedTime(startedAt).TotalSeconds && asked.Count - Volatile.Read(ref responded) < MaxOpen)
                 asked.Add(AskOnceAsync(asked.Count));
             await Task.Delay(TimeSpan.FromSeconds(1.0 / BurstsPerSecond), ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -41,16 +41,16 @@ internal sealed class GreedyTenant : IAsyncDisposable
 
         async Task<bool> AskOnceAsync(int number)
         {
-            ServerFrame answer = await _connection.AskAsync(new ClientFrame
+            ServerFrame response = await _connection.AskAsync(new ClientFrame
             {
                 Command = new Command { PutConfig = new PutConfig { Key = $"bench/greedy/{number % 100}", Value = Value } },
             });
-            Interlocked.Increment(ref answered);
-            return answer.Command.Result.Error switch
+            Interlocked.Increment(ref responded);
+            return response.Command.Result.Error switch
             {
                 ErrorCode.Ok => true,
                 ErrorCode.Overloaded => false,
-                var error => throw new InvalidOperationException($"The greedy tenant received error {error}: {answer.Command.Message}"),
+                var error => throw new InvalidOperationException($"The greedy tenant received error {error}: {response.Command.Message}"),
             };
         }
     }

@@ -23,7 +23,7 @@ internal static class RightsBenchmark
 
     public static async Task<int> RunAsync(string[] args)
     {
-        if (!TryParse(args, out bool isOrleans, out bool isEncrypted, out bool asksWhoCalls))
+        if (!TryParse(args, out bool isOrleans, out bool isEncrypted, out bool requiresAuthentication))
         {
             Console.Error.WriteLine("rights accepts --host orleans or cluster, and --with tls, rights or both.");
             return 2;
@@ -33,21 +33,21 @@ internal static class RightsBenchmark
             Console.Error.WriteLine("rights requires Linux, because it reads /proc.");
             return 2;
         }
-        return await StopSignals.RunAsync(stopped => RunAsync(isOrleans, isEncrypted, asksWhoCalls, stopped));
+        return await StopSignals.RunAsync(stopped => RunAsync(isOrleans, isEncrypted, requiresAuthentication, stopped));
     }
 
-    private static async Task RunAsync(bool isOrleans, bool isEncrypted, bool asksWhoCalls, CancellationToken stopped)
+    private static async Task RunAsync(bool isOrleans, bool isEncrypted, bool requiresAuthentication, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
-        using ClusterSecurity security = await ClusterSecurity.MakeAsync(isEncrypted, asksWhoCalls);
+        using ClusterSecurity security = await ClusterSecurity.MakeAsync(isEncrypted, requiresAuthentication);
         await using SiloCluster open = await SiloCluster.StartAsync(isOrleans, stopped);
         await using SiloCluster closed = await SiloCluster.StartAsync(isOrleans, security, stopped);
-        if (asksWhoCalls)
+        if (requiresAuthentication)
             await closed.PutPolicyAsync(stopped);
         SiloContender[] contenders = [new(open, "open"), new(closed, "closed")];
         foreach (Row row in Rows)
             await Task.WhenAll(contenders.Select(contender => Measurement.WarmUpAsync(contender, row, WarmUp / Rows.Length, stopped)));
-        string with = isEncrypted && asksWhoCalls ? "TLS and access control" : isEncrypted ? "TLS" : "rights";
+        string with = isEncrypted && requiresAuthentication ? "TLS and access control" : isEncrypted ? "TLS" : "rights";
         Console.WriteLine($"{(isOrleans ? "Orleans" : "cluster")} host, medians of {RoundsOfRow} rounds; ratio: with {with} / open");
         Console.WriteLine(
             $"{"row",-10}{"workers",8} {"open: ops/s",12}{"p50 ms",8}{"p99 ms",8} {"closed: ops/s",14}{"p50 ms",8}{"p99 ms",8} "
@@ -81,16 +81,17 @@ internal static class RightsBenchmark
     {
         Figures open = Figures.MedianOf([.. rounds.Select(round => round.Open)]), closed = Figures.MedianOf([.. rounds.Select(round => round.Closed)]);
         double RatioOf(Func<Figures, double> figure) => Figures.Median(rounds.Select(round => figure(round.Closed) / figure(round.Open)));
-        return $"{row.Name,-10}{row.Workers,8} {open.OpsPerSecond,12:F0}{open.P50Ms,8:F2}{open.P99Ms,8:F1} {closed.OpsPerSecond,14:F0}{closed.P50Ms,8:F2}{closed.P99Ms,8:F1} "
+        return $"{row.Name,-10}{row.Workers,8} {open.OpsPerSecond,12:F0}{open.P50Ms,8:F2}{open.P99Ms,8:F1} "
+            + $"{closed.OpsPerSecond,14:F0}{closed.P50Ms,8:F2}{closed.P99Ms,8:F1} "
             + $"{RatioOf(figures => figures.OpsPerSecond),7:F2} {RatioOf(figures => figures.ProcessorSeconds.Values.Sum()),22:F2}"
             + $"{RatioOf(figures => figures.ProcessorSeconds["silos"]),8:F2}{RatioOf(figures => figures.ProcessorSeconds["PostgreSQL"]),12:F2}"
             + $"{RatioOf(figures => figures.ProcessorSeconds["client"]),8:F2}"
             + (open.Failed + closed.Failed > 0 ? $"  ({open.Failed} and {closed.Failed} failed)" : "");
     }
 
-    private static bool TryParse(string[] args, out bool isOrleans, out bool isEncrypted, out bool asksWhoCalls)
+    private static bool TryParse(string[] args, out bool isOrleans, out bool isEncrypted, out bool requiresAuthentication)
     {
-        (isOrleans, isEncrypted, asksWhoCalls) = (true, true, true);
+        (isOrleans, isEncrypted, requiresAuthentication) = (true, true, true);
         for (int i = 0; i < args.Length; i += 2)
         {
             switch (args[i..Math.Min(i + 2, args.Length)])
@@ -99,7 +100,7 @@ internal static class RightsBenchmark
                     isOrleans = args[i + 1] == "orleans";
                     break;
                 case ["--with", "tls" or "rights" or "both"]:
-                    (isEncrypted, asksWhoCalls) = (args[i + 1] != "rights", args[i + 1] != "tls");
+                    (isEncrypted, requiresAuthentication) = (args[i + 1] != "rights", args[i + 1] != "tls");
                     break;
                 default:
                     return false;

@@ -18,7 +18,7 @@ internal sealed class PlantedAssemblies : AssemblyLoadContext
     /// <summary>
     /// Returns the name of the current load context, which is the bug's name if this code runs with a planted bug.
     /// </summary>
-    public static string? NameOfOwn() => GetLoadContext(typeof(PlantedAssemblies).Assembly)!.Name;
+    public static string? CurrentContextName() => GetLoadContext(typeof(PlantedAssemblies).Assembly)!.Name;
 
     public Type Its(Type type) => LoadFromAssemblyName(type.Assembly.GetName()).GetType(type.FullName!, throwOnError: true)!;
 

@@ -26,7 +26,7 @@ internal sealed class PlantedProgram
     public static PlantedProgram With(PlantedBug bug) => new(bug);
 
     /// <summary>Returns whether the running code already contains the bug, or the bug needs no source change.</summary>
-    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.NameOfOwn() == bug.Name;
+    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.CurrentContextName() == bug.Name;
 
     public int Run(string[] arguments, TextWriter output, TextWriter errors) => Its(CommandLine.Run)(arguments, output, errors);
 

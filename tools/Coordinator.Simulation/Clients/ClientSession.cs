@@ -45,7 +45,7 @@ internal sealed class ClientSession(long id, long ttlUs)
 
     public void Close(long requestId) => _openRequests.Remove(requestId);
 
-    public void Answered(long sentLocalUs) =>
+    public void Responded(long sentLocalUs) =>
         DeadlineUs = Math.Max(DeadlineUs, sentLocalUs + TtlUs - (TtlUs / 100) - MarginUs);
 
     public bool IsAlive(NodeClock clock) => !IsOver && clock.NowUs < DeadlineUs;

@@ -100,14 +100,14 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
         return (query, isOfThePast);
     }
 
-    public void Note(CommandAnswer answer) => _seenRevision = Math.Max(_seenRevision, answer.Position.Revision);
+    public void Note(CommandAnswer response) => _seenRevision = Math.Max(_seenRevision, response.Position.Revision);
 
-    public void Note(Query query, QueryAnswer answer)
+    public void Note(Query query, QueryAnswer response)
     {
-        _seenRevision = Math.Max(_seenRevision, answer.Position.Revision);
-        foreach (ConfigEntry entry in answer.Entries)
+        _seenRevision = Math.Max(_seenRevision, response.Position.Revision);
+        foreach (ConfigEntry entry in response.Entries)
             _known[entry.Key] = entry;
-        if (query.GetConfig is { Revision: 0 } get && answer.Error == ErrorCode.KeyNotFound)
+        if (query.GetConfig is { Revision: 0 } get && response.Error == ErrorCode.KeyNotFound)
             _known.Remove(get.Key);
     }
 

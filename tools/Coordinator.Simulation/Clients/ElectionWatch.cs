@@ -17,5 +17,5 @@ internal sealed class ElectionWatch(SimulatedClient client, string election, lon
     public long SeenIndex { get; set; } = floorIndex;
 
     /// <summary>The last reported state, or <see langword="null"/> if none has been reported.</summary>
-    public ElectionState? Told { get; set; }
+    public ElectionState? Reported { get; set; }
 }

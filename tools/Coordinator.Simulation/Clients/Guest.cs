@@ -22,8 +22,8 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     public static readonly string[] Prefixes = ["guest/", "guest/0/", "guest/1/", "guest/1/0"];
 
     private const long PauseUs = 150_000;
-    private const long PatienceUs = 5_000_000;
-    private const int RepeatableMax = 8;
+    private const long TimeoutUs = 5_000_000;
+    private const int MaxRepeatable = 8;
 
     private readonly Queue<Command> _repeatable = new();
     private (string Name, long Id) _lease = ("", 0);
@@ -62,7 +62,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         if (SessionId == 0)
             OpenSession();
         else
-            AnyProcess()?.KeepAlive(SessionId, (_, answer) => KeptAlive(answer), identity);
+            AnyProcess()?.KeepAlive(SessionId, (_, response) => KeptAlive(response), identity);
         switch (random.Below(10))
         {
             case 0 when _repeatable.Count > 0:
@@ -94,15 +94,15 @@ internal sealed class Guest(World world, Identity identity, Prng random)
 
     private void OpenSession() => Ask(
         new Command { CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(random.Bytes(16)), TtlUs = random.Between(1_000, 5_000) * 1_000 } },
-        answer =>
+        response =>
         {
-            if (answer.Result.Error == ErrorCode.Ok)
-                (SessionId, _lastRequest) = (answer.Result.SessionId, 0);
+            if (response.Result.Error == ErrorCode.Ok)
+                (SessionId, _lastRequest) = (response.Result.SessionId, 0);
         });
 
-    private void KeptAlive(KeepAliveAnswer answer)
+    private void KeptAlive(KeepAliveAnswer response)
     {
-        if (answer.SessionId == SessionId && answer.Error is ErrorCode.SessionNotFound or ErrorCode.PermissionDenied)
+        if (response.SessionId == SessionId && response.Error is ErrorCode.SessionNotFound or ErrorCode.PermissionDenied)
             SessionId = 0;
     }
 
@@ -141,7 +141,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         {
             command.RequestId = ++_lastRequest;
             _repeatable.Enqueue(command);
-            if (_repeatable.Count > RepeatableMax)
+            if (_repeatable.Count > MaxRepeatable)
                 _repeatable.Dequeue();
         }
         Ask(command);
@@ -157,10 +157,10 @@ internal sealed class Guest(World world, Identity identity, Prng random)
             return;
         }
         string name = AnyName();
-        Ask(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = random.Between(600, 5_000) * 1_000 } }, answer =>
+        Ask(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = random.Between(600, 5_000) * 1_000 } }, response =>
         {
-            if (answer.Result.Outcome == Outcome.Granted)
-                _lease = (name, answer.Result.Token);
+            if (response.Result.Outcome == Outcome.Granted)
+                _lease = (name, response.Result.Token);
         });
     }
 
@@ -177,10 +177,10 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         AnyProcess()?.Submit(query, (_, _) => { });
     }
 
-    private void Ask(Command command, Action<CommandAnswer>? answered = null)
+    private void Ask(Command command, Action<CommandAnswer>? responded = null)
     {
         (command.Identity, command.Caller) = (identity, identity.Name);
-        AnyProcess()?.Submit(command, (_, answer) => answered?.Invoke(answer));
+        AnyProcess()?.Submit(command, (_, response) => responded?.Invoke(response));
     }
 
     /// <summary>
@@ -205,7 +205,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
             _asks++;
             world.Events.After(random.Skewed(1_000, 500_000), Watch);
         });
-        world.Events.After(PatienceUs, () =>
+        world.Events.After(TimeoutUs, () =>
         {
             if (ask == _asks)
                 Watch();

@@ -19,7 +19,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
 {
     public static readonly string[] Jobs = ["job-a", "job-b"];
 
-    private const long PatienceUs = 1_500_000;
+    private const long TimeoutUs = 1_500_000;
 
     private readonly Dictionary<string, JobInfo> _known = [];
     private readonly Dictionary<string, long> _versions = [];
@@ -54,7 +54,7 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
         if (_hasLeft)
             return;
         if (_session != 0)
-            AnyProcess()?.KeepAlive(_session, (_, answer) => KeptAlive(answer));
+            AnyProcess()?.KeepAlive(_session, (_, response) => KeptAlive(response));
         if (_open is null)
             Act();
         ActLater();
@@ -83,15 +83,15 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
             Start(job, info);
     }
 
-    private void Begin(CommandAnswer answer)
+    private void Begin(CommandAnswer response)
     {
-        if (answer.Result.Error == ErrorCode.Ok)
-            (_session, _lastRequest, _seenIndex) = (answer.Result.SessionId, 0, 0);
+        if (response.Result.Error == ErrorCode.Ok)
+            (_session, _lastRequest, _seenIndex) = (response.Result.SessionId, 0, 0);
     }
 
-    private void KeptAlive(KeepAliveAnswer answer)
+    private void KeptAlive(KeepAliveAnswer response)
     {
-        if (answer.SessionId != _session || answer.Error != ErrorCode.SessionNotFound)
+        if (response.SessionId != _session || response.Error != ErrorCode.SessionNotFound)
             return;
         _session = 0;
         _open = null;
@@ -103,10 +103,10 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
     private void Put(string job)
     {
         var put = new PutJob { Name = job, Schedule = Schedule, Once = random.Chance(0.05), Restore = random.Chance(0.02) };
-        AskInSession(new Command { PutJob = put }, answer =>
+        AskInSession(new Command { PutJob = put }, response =>
         {
-            if (answer.Result.Error == ErrorCode.Ok)
-                _versions[job] = answer.Result.Token;
+            if (response.Result.Error == ErrorCode.Ok)
+                _versions[job] = response.Result.Token;
         });
     }
 
@@ -126,12 +126,18 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
             Name = job,
             Value = JobRules.RunValue,
             LockDelayUs = random.Chance(0.2) ? random.Between(1, 1_000) * 1_000 : 0,
-            Run = new StartRun { DueUnixMs = dueMs, ScheduleVersion = _versions.GetValueOrDefault(job, 1), AgainIfLost = random.Chance(0.5), AsOfUnixMs = NowMs },
+            Run = new StartRun
+            {
+                DueUnixMs = dueMs,
+                ScheduleVersion = _versions.GetValueOrDefault(job, 1),
+                AgainIfLost = random.Chance(0.5),
+                AsOfUnixMs = NowMs,
+            },
         };
-        AskInSession(new Command { AcquireLock = acquire }, answer =>
+        AskInSession(new Command { AcquireLock = acquire }, response =>
         {
-            if (answer.Result.Outcome == Outcome.Granted)
-                _running[job] = answer.Result.Token;
+            if (response.Result.Outcome == Outcome.Granted)
+                _running[job] = response.Result.Token;
         });
     }
 
@@ -148,36 +154,36 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
         AskInSession(new Command { ReleaseLock = release }, _ => { });
     }
 
-    private void AskInSession(Command command, Action<CommandAnswer> answered)
+    private void AskInSession(Command command, Action<CommandAnswer> responded)
     {
         (command.SessionId, command.RequestId, command.AnsweredBelow) = (_session, _lastRequest + 1, _lastRequest + 1);
         _lastRequest++;
-        Ask(command, answered);
+        Ask(command, responded);
     }
 
-    private void Ask(Command command, Action<CommandAnswer> answered)
+    private void Ask(Command command, Action<CommandAnswer> responded)
     {
         _open = command;
         int attempt = ++_attempt;
-        AnyProcess()?.Submit(command.Clone(), (_, answer) =>
+        AnyProcess()?.Submit(command.Clone(), (_, response) =>
         {
             if (attempt != _attempt || _open != command || _hasLeft)
                 return;
-            if (IsUndecided(answer.Result.Error))
+            if (IsUndecided(response.Result.Error))
             {
-                world.Events.After(random.Between(10_000, 200_000), () => AskAgain(attempt, command, answered));
+                world.Events.After(random.Between(10_000, 200_000), () => AskAgain(attempt, command, responded));
                 return;
             }
             _open = null;
-            answered(answer);
+            responded(response);
         });
-        world.Events.After(PatienceUs, () => AskAgain(attempt, command, answered));
+        world.Events.After(TimeoutUs, () => AskAgain(attempt, command, responded));
     }
 
-    private void AskAgain(int attempt, Command command, Action<CommandAnswer> answered)
+    private void AskAgain(int attempt, Command command, Action<CommandAnswer> responded)
     {
         if (attempt == _attempt && _open == command && !_hasLeft)
-            Ask(command, answered);
+            Ask(command, responded);
     }
 
     private static bool IsUndecided(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown

@@ -71,7 +71,8 @@ internal sealed partial class LibraryClient
     private void Hold(ClientMachine machine, Holding holding)
     {
         if (!_held.TryGetValue(holding.Session, out List<Holding>? held))
-            throw new InvariantViolation("mutual exclusion for clients", $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
+            throw new InvariantViolation("mutual exclusion for clients",
+                $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
         held.Add(holding);
         Invariants.HoldingTaken(this, holding);
         world.Trace.Add($"client {Number}: holds {holding.Name} with token {holding.Token}");
@@ -79,7 +80,7 @@ internal sealed partial class LibraryClient
         {
             // The lock was cached after its release, so the token is unchanged.
             world.Happenings.Count(Happening.KeptLockTakenAgain);
-            Invariants.BelievesStill(holding.Name, this, holding.Token);
+            Invariants.StillBelieves(holding.Name, this, holding.Token);
         }
         else
         {
@@ -113,10 +114,10 @@ internal sealed partial class LibraryClient
         Action confirmed = BeginOrderedRequest();
         Submit(write, completion =>
         {
-            if (completion is Completion.Answered { Answer: var answer })
+            if (completion is Completion.Responded { Response: var response })
             {
-                _config.Note(answer);
-                if (answer.Result.Error != ErrorCode.Ok)
+                _config.Note(response);
+                if (response.Result.Error != ErrorCode.Ok)
                     return;
                 world.Happenings.Count(Happening.Written);
                 confirmed();
@@ -134,8 +135,8 @@ internal sealed partial class LibraryClient
 
     private void Read(Query query, Action confirmed) => Submit(new QueryOperation(query), completion =>
     {
-        if (completion is Completion.Read { Answer: var answer })
-            _config.Note(query, answer);
+        if (completion is Completion.Read { Response: var response })
+            _config.Note(query, response);
         if (completion is Completion.Read && !query.Serializable)
             confirmed();
         if (!query.Serializable)

@@ -90,7 +90,7 @@ internal sealed partial class LibraryClient
     private void BelieveStill(Session session)
     {
         foreach (Holding holding in _held[session])
-            Invariants.BelievesStill(holding.Name, this, holding.Token);
+            Invariants.StillBelieves(holding.Name, this, holding.Token);
     }
 
     private void WhenAwake(Action action)

@@ -88,7 +88,7 @@ internal sealed partial class LibraryClient
             MaxHold = maxHold,
             LockDelay = TimeSpan.FromMilliseconds(random.Chance(0.1) ? random.Between(100, 2_000) : 0),
             IsReentrant = dice is > 4 and not 8 && random.Chance(0.2),
-            RefusesDeadlock = random.Chance(0.1),
+            RejectsDeadlock = random.Chance(0.1),
         };
     }
 
@@ -112,7 +112,7 @@ internal sealed partial class LibraryClient
             {
                 // If the election's leader gets no response to a handover request, the library gives up the leadership,
                 // whether or not the handover took effect.
-                if (change.HandOver is not null && completion is not (Completion.Answered or Completion.Refused))
+                if (change.HandOver is not null && completion is not (Completion.Responded or Completion.Rejected))
                     _resigned.Add(holding);
             });
         }
@@ -155,13 +155,13 @@ internal sealed partial class LibraryClient
 
     /// <summary>Acquires a lease with a random TTL and schedules its renewal and release.</summary>
     /// <param name="runsOut">Whether the lease is renewed once and then left to expire.</param>
-    private void AcquireLease(string name, TimeSpan ttlMax, bool runsOut)
+    private void AcquireLease(string name, TimeSpan maxTtl, bool runsOut)
     {
         var acquire = new AcquireLease
         {
             Name = name,
             Owner = $"c{Number}",
-            TtlUs = random.Between(600, (long)ttlMax.TotalMilliseconds) * 1_000,
+            TtlUs = random.Between(600, (long)maxTtl.TotalMilliseconds) * 1_000,
             Nonce = ByteString.CopyFrom(random.Bytes(16)),
         };
         ClientMachine machine = _machine!;

@@ -19,7 +19,9 @@ internal sealed partial class LibraryClient
 
     private int _nestedEntries;
 
-    /// <summary>Keeps the only permit of a semaphore and waits for a second one, so the wait needs no other client.</summary>
+    /// <summary>
+    /// Keeps the only permit of a semaphore and waits for a second one, so the wait needs no other client.
+    /// </summary>
     private void StandBy()
     {
         var request = new AcquireRequest { Kind = HoldingKind.Semaphore, Names = [$"standby/{Number}"], Permits = 1, Limit = 1 };

@@ -89,18 +89,18 @@ internal sealed partial class LibraryClient
     {
         StreamItem item = watch.First;
         if (!watch.IsOver)
-            Tell(watch, item);
+            Report(watch, item);
         if (watch.Taken())
             TakeLater(watch);
         Run(machine => machine.Taken(watch.Stream, 1, item.Bytes, Now));
     }
 
-    private void Tell(LibraryWatch watch, StreamItem item)
+    private void Report(LibraryWatch watch, StreamItem item)
     {
         if (watch is ConfigWatch config)
-            Invariants.ConfigTold(config, (StreamItem.Revision)item);
+            Invariants.ConfigReported(config, (StreamItem.Revision)item);
         else
-            Invariants.LeaderTold((ElectionWatch)watch, ((StreamItem.Election)item).State);
+            Invariants.LeaderReported((ElectionWatch)watch, ((StreamItem.Election)item).State);
         if (!_isResting && _watching.Chance(0.02))
             BeginAnother(watch);
     }
@@ -134,7 +134,9 @@ internal sealed partial class LibraryClient
     /// </summary>
     private void NoteBeginning(ClientFrame asked, WatchPage page)
     {
-        world.Trace.Add($"client {Number}: page of watch {asked.CorrelationId} at {page.Position?.Index}: {page.Events.Count} changes up to {page.NextRevision}, {page.Election} {page.Session} {page.Error}");
+        world.Trace.Add(
+            $"client {Number}: page of watch {asked.CorrelationId} at {page.Position?.Index}: {page.Events.Count} changes up "
+            + $"to {page.NextRevision}, {page.Election} {page.Session} {page.Error}");
         if (asked.Watch.Config is not { FromRevision: 0 } || page.Error != ErrorCode.Ok)
             return;
         ConfigWatch? begun = _watches.OfType<ConfigWatch>().FirstOrDefault(

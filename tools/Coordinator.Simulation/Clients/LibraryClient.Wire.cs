@@ -75,25 +75,25 @@ internal sealed partial class LibraryClient
             NoteBeginning(watch.Frame, frame.WatchPage);
     }
 
-    private void Check(Asked asked, ServerFrame answer)
+    private void Check(Asked asked, ServerFrame response)
     {
-        if (asked.Frame.BodyCase == ClientFrame.BodyOneofCase.Command && answer.BodyCase == ServerFrame.BodyOneofCase.Command)
+        if (asked.Frame.BodyCase == ClientFrame.BodyOneofCase.Command && response.BodyCase == ServerFrame.BodyOneofCase.Command)
         {
-            Check(asked, answer.Command);
+            Check(asked, response.Command);
         }
-        else if (asked.Frame.BodyCase == ClientFrame.BodyOneofCase.Query && answer.BodyCase == ServerFrame.BodyOneofCase.Query
-            && !IsRefusal(answer.Query.Error))
+        else if (asked.Frame.BodyCase == ClientFrame.BodyOneofCase.Query && response.BodyCase == ServerFrame.BodyOneofCase.Query
+            && !IsRejection(response.Query.Error))
         {
-            Invariants.ReadAnswered(this, asked.Frame.Query, asked.FloorIndex, answer.Query);
+            Invariants.ReadCompleted(this, asked.Frame.Query, asked.FloorIndex, response.Query);
         }
     }
 
-    private void Check(Asked asked, CommandAnswer answer)
+    private void Check(Asked asked, CommandAnswer response)
     {
         Command command = asked.Frame.Command;
-        if (!IsRefusal(answer.Result.Error))
-            Invariants.CommandAnswered(this, command, answer);
-        if (answer.Result.Error != ErrorCode.SessionNotFound)
+        if (!IsRejection(response.Result.Error))
+            Invariants.CommandCompleted(this, command, response);
+        if (response.Result.Error != ErrorCode.SessionNotFound)
             return;
         // If the first attempt of a command gets SessionNotFound, the command must never be executed. The library
         // relies on that when it repeats the write in its next session.
@@ -102,17 +102,18 @@ internal sealed partial class LibraryClient
         Invariants.SessionGone(command.SessionId);
     }
 
-    private static bool IsRefusal(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum
+    private static bool IsRejection(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.NoQuorum
         or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded or ErrorCode.Stopping or ErrorCode.Quarantined
         or ErrorCode.SessionNotFound or ErrorCode.ReplicaBehind or ErrorCode.TooManyOpenRequests;
 
-    private void Answered(Session session, SessionLifetime lifetime)
+    private void Responded(Session session, SessionLifetime lifetime)
     {
         _held.TryAdd(session, []);
         ClientMachine? machine = _machine;
         if (!_sentAtUs.TryGetValue(lifetime.Start.Monotonic, out long sentUs))
-            throw new Engine.InvariantViolation("the client's deadline comes first", $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
-        Invariants.SessionAnswered(
+            throw new Engine.InvariantViolation("the client's deadline comes first",
+                $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
+        Invariants.SessionCompleted(
             new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
         // After the machine has slept, the session stays in doubt until the cluster confirms a request that was sent
         // after the sleep.

@@ -59,7 +59,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         _running = 0;
         _stream = null;
         _connection = null;
-        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.PeersMax).Select(id => SiloAddress.Of(new Raft.PeerId(id)))];
+        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new Raft.PeerId(id)))];
         random.Shuffle(endpoints);
         _machine = new ClientMachine(
             new MachineOptions
@@ -68,7 +68,7 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
                 SessionTtl = TimeSpan.FromMilliseconds(random.Between(600, 8_000)),
                 RequestTimeout = TimeSpan.FromMilliseconds(random.Between(1_000, 8_000)),
                 ClientName = $"c{Number}",
-                StreamItemsMax = 8,
+                MaxStreamItems = 8,
                 Seed = random.Below(int.MaxValue),
                 NextNonce = () => random.Bytes(16),
             },
@@ -110,11 +110,11 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
                 Send(send.Frame);
                 break;
             case ClientEffect.SessionOpened opened:
-                Answered(opened.Session, opened.Lifetime);
+                Responded(opened.Session, opened.Lifetime);
                 break;
             case ClientEffect.SessionExtended extended:
                 world.Happenings.Count(Happening.SessionKeptAlive);
-                Answered(extended.Session, extended.Lifetime);
+                Responded(extended.Session, extended.Lifetime);
                 break;
             case ClientEffect.SessionLost lost:
                 Lost(lost.Session, lost.Reason);

@@ -42,7 +42,7 @@ internal sealed partial class PlainClient
         int dice = random.Below(10);
         long waitUs = dice < 3 ? 0 : dice < 8 ? random.Skewed(10_000, 6_000_000) : -1;
         var acquire = new AcquireLock { Name = name, WaitUs = waitUs, Label = $"c{Number}", Concurrent = true };
-        AskToAcquire(session, acquire, answer => Acquired(session, name, answer));
+        AskToAcquire(session, acquire, response => Acquired(session, name, response));
     }
 
     private void AskToAcquire(ClientSession session, AcquireLock acquire, Action<CommandAnswer?> acquired)
@@ -55,8 +55,8 @@ internal sealed partial class PlainClient
         // request without a timeout is canceled after a random time.
         if (waitUs != 0)
         {
-            long patienceUs = waitUs > 0 ? waitUs : random.Between(100, 5_000) * 1_000;
-            world.Events.After(Clock.RealDuration(patienceUs), () => GiveUp(session, request));
+            long timeoutUs = waitUs > 0 ? waitUs : random.Between(100, 5_000) * 1_000;
+            world.Events.After(Clock.RealDuration(timeoutUs), () => GiveUp(session, request));
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed partial class PlainClient
         acquire.IsGivenBack |= random.Chance(0.3);
         var cancel = new CancelWait { RequestId = acquire.Command!.RequestId, ReleaseIfGranted = acquire.IsGivenBack };
         bool wasGranted = acquire.WasGranted;
-        AskInSession(session, new Command { CancelWait = cancel }, answer => Cancelled(session, acquire, wasGranted, answer));
+        AskInSession(session, new Command { CancelWait = cancel }, response => Cancelled(session, acquire, wasGranted, response));
     }
 
     /// <summary>
@@ -75,14 +75,14 @@ internal sealed partial class PlainClient
     /// or granted (safety rule 16).
     /// </summary>
     /// <param name="wasGranted">Whether the grant was received before the cancellation was sent.</param>
-    private void Cancelled(ClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? answer)
+    private void Cancelled(ClientSession session, ClientRequest acquire, bool wasGranted, CommandAnswer? response)
     {
-        if (answer is null || acquire.IsDone)
+        if (response is null || acquire.IsDone)
             return;
-        if (answer.Result.Outcome is Outcome.Cancelled or Outcome.Granted)
+        if (response.Result.Outcome is Outcome.Cancelled or Outcome.Granted)
         {
-            world.Happenings.Count(answer.Result.Token == 0 ? Happening.CancelBeforeGrant : Happening.CancelAfterGrant);
-            Finish(acquire, answer);
+            world.Happenings.Count(response.Result.Token == 0 ? Happening.CancelBeforeGrant : Happening.CancelAfterGrant);
+            Finish(acquire, response);
             return;
         }
         // The grant has already ended, through its maximum hold time or a forced release.
@@ -98,13 +98,13 @@ internal sealed partial class PlainClient
         world.Events.After(random.Between(200, 2_000) * 1_000, () => GiveUp(session, acquire));
     }
 
-    private void Acquired(ClientSession session, string name, CommandAnswer? answer)
+    private void Acquired(ClientSession session, string name, CommandAnswer? response)
     {
-        if (answer is not { Result.Outcome: Outcome.Granted })
+        if (response is not { Result.Outcome: Outcome.Granted })
             return;
         if (!session.IsAlive(Clock))
             return;
-        var held = new HeldLock(name, answer.Result.Token);
+        var held = new HeldLock(name, response.Result.Token);
         session.Held.Add(held);
         world.Trace.Add($"client {Number}: holds {name} with token {held.Token}");
         Invariants.Believes(name, this, held.Token);
@@ -139,7 +139,7 @@ internal sealed partial class PlainClient
         int dice = random.Below(100);
         if (dice < 70)
         {
-            AskInSession(session, _config.MakeChange(), Noted);
+            AskInSession(session, _config.MakeChange(), PendingMark);
             return;
         }
         if (dice < 72)
@@ -149,7 +149,7 @@ internal sealed partial class PlainClient
         }
         (Query query, bool isOfPast) = _config.MakeRead();
         if (isOfPast && random.Chance(0.5))
-            ReadAsItIs(query);
+            ReadWithoutSeenIndex(query);
         else
             Read(query);
     }
@@ -158,29 +158,29 @@ internal sealed partial class PlainClient
     {
         FirstSent = Now,
         IsRepeatable = false,
-        Commanded = Noted,
+        Commanded = PendingMark,
     });
 
-    private void Noted(CommandAnswer? answer)
+    private void PendingMark(CommandAnswer? response)
     {
-        if (answer is not null)
-            _config.Note(answer);
+        if (response is not null)
+            _config.Note(response);
     }
 
     private void Read(Query query)
     {
         query.SeenIndex = _seenIndex;
-        ReadAsItIs(query);
+        ReadWithoutSeenIndex(query);
     }
 
-    private void ReadAsItIs(Query query) => Ask(new ClientRequest(query)
+    private void ReadWithoutSeenIndex(Query query) => Ask(new ClientRequest(query)
     {
         FirstSent = Now,
         FloorIndex = query.Serializable ? 0 : Invariants.KnownIndex,
-        Queried = answer =>
+        Queried = response =>
         {
             world.Happenings.Count(query.Serializable ? Happening.ReadSerializable : Happening.ReadLinearizable);
-            _config.Note(query, answer);
+            _config.Note(query, response);
         },
     });
 
@@ -192,9 +192,9 @@ internal sealed partial class PlainClient
             Vanish();
     }
 
-    private Action<CommandAnswer?> Count(Happening happening) => answer =>
+    private Action<CommandAnswer?> Count(Happening happening) => response =>
     {
-        if (answer is { Result.Error: ErrorCode.Ok })
+        if (response is { Result.Error: ErrorCode.Ok })
             world.Happenings.Count(happening);
     };
 }

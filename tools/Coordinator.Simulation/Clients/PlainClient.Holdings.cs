@@ -90,11 +90,11 @@ internal sealed partial class PlainClient
     }
 
     private void AcquireOther(ClientSession session, AcquireLock acquire) =>
-        AskToAcquire(session, acquire, answer => AcquiredOther(session, acquire, answer));
+        AskToAcquire(session, acquire, response => AcquiredOther(session, acquire, response));
 
-    private void AcquiredOther(ClientSession session, AcquireLock acquire, CommandAnswer? answer)
+    private void AcquiredOther(ClientSession session, AcquireLock acquire, CommandAnswer? response)
     {
-        if (answer is not { Result: { Outcome: Outcome.Granted } result } || !session.IsAlive(Clock))
+        if (response is not { Result: { Outcome: Outcome.Granted } result } || !session.IsAlive(Clock))
             return;
         if (acquire is { Upgrade: true, Upgradeable: false })
             _others.RemoveAll(held => held.Session == session && held.Kind == HoldingKind.Lock && held.Name == acquire.Name);
@@ -128,7 +128,14 @@ internal sealed partial class PlainClient
         if (dice == 0)
             AcquireOther(session, new AcquireLock { Name = held.Name, Upgrade = true, WaitUs = random.Skewed(10_000, 2_000_000) });
         else if (dice < 4)
-            AcquireOther(session, new AcquireLock { Name = held.Name, Shared = true, Reentrant = true, OwnEnd = random.Chance(0.5), MaxHoldUs = random.Chance(0.5) ? random.Between(100, 3_000) * 1_000 : 0 });
+            AcquireOther(session, new AcquireLock
+            {
+                Name = held.Name,
+                Shared = true,
+                Reentrant = true,
+                OwnEnd = random.Chance(0.5),
+                MaxHoldUs = random.Chance(0.5) ? random.Between(100, 3_000) * 1_000 : 0,
+            });
         else
             AskInSession(session, new Command { DowngradeLock = new DowngradeLock { Name = held.Name } }, Count(Happening.Downgraded));
     }
@@ -157,10 +164,10 @@ internal sealed partial class PlainClient
             Nonce = ByteString.CopyFrom(random.Bytes(16)),
             LockDelayUs = random.Chance(0.3) ? random.Between(100, 2_000) * 1_000 : 0,
         };
-        AskAboutLease(new Command { AcquireLease = acquire }, answer =>
+        AskAboutLease(new Command { AcquireLease = acquire }, response =>
         {
-            if (answer is { Result.Outcome: Outcome.Granted })
-                KeepLease(acquire, answer.Result.Token, renewals: random.Below(4));
+            if (response is { Result.Outcome: Outcome.Granted })
+                KeepLease(acquire, response.Result.Token, renewals: random.Below(4));
         });
     }
 
@@ -180,10 +187,10 @@ internal sealed partial class PlainClient
 
     private void RenewLease(AcquireLease acquire, long leaseId, int renewals) => AskAboutLease(
         new Command { RenewLease = new RenewLease { Name = acquire.Name, LeaseId = leaseId } },
-        answer =>
+        response =>
         {
-            Count(Happening.LeaseRenewed)(answer);
-            if (answer is { Result.Error: ErrorCode.Ok })
+            Count(Happening.LeaseRenewed)(response);
+            if (response is { Result.Error: ErrorCode.Ok })
                 KeepLease(acquire, leaseId, renewals - 1);
         });
 

@@ -7,16 +7,16 @@ namespace Coordinator.Simulation.Clients;
 
 internal sealed partial class PlainClient
 {
-    private void Answered(ClientRequest request, int sending, CommandAnswer answer)
+    private void Responded(ClientRequest request, int sending, CommandAnswer response)
     {
         if (request.IsDone)
             return;
-        ErrorCode code = answer.Result.Error;
+        ErrorCode code = response.Result.Error;
         if (code != ErrorCode.Ok)
             world.Trace.Add($"client {Number}: {request} is rejected: {code}");
         switch (code)
         {
-            case var _ when IsRefusal(code) && sending != request.Sends:
+            case var _ when IsRejection(code) && sending != request.Sends:
                 return;
             case ErrorCode.NotLeader or ErrorCode.Quarantined or ErrorCode.Stopping or ErrorCode.NoQuorum:
                 GuessAgain();
@@ -44,24 +44,24 @@ internal sealed partial class PlainClient
                 Lose(session);
                 return;
         }
-        if (request.IsGivenBack && answer.Result.Outcome == Outcome.Granted)
+        if (request.IsGivenBack && response.Result.Outcome == Outcome.Granted)
         {
             request.WasGranted = true;
             return;
         }
         if (request.Sends > 1)
             world.Happenings.Count(Happening.RepeatAnswered);
-        Invariants.CommandAnswered(this, request.Command!, answer);
-        Finish(request, answer);
+        Invariants.CommandCompleted(this, request.Command!, response);
+        Finish(request, response);
         if (world.Scenario.ReadsBack && !_isResting && !_isDraining && request.Command!.PutConfig is { } put)
             Read(new Query { GetConfig = new GetConfig { Key = put.Key } });
     }
 
-    private void Answered(ClientRequest request, QueryAnswer answer)
+    private void Responded(ClientRequest request, QueryAnswer response)
     {
         if (request.IsDone)
             return;
-        if (answer.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined
+        if (response.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined
             or ErrorCode.ReplicaBehind)
         {
             world.Happenings.Count(Happening.ReadRefused);
@@ -69,14 +69,14 @@ internal sealed partial class PlainClient
             TryAgain(request, certainlyNotDone: true);
             return;
         }
-        Invariants.ReadAnswered(this, request.Query!, request.FloorIndex, answer);
-        _seenIndex = Math.Max(_seenIndex, answer.Position.Index);
+        Invariants.ReadCompleted(this, request.Query!, request.FloorIndex, response);
+        _seenIndex = Math.Max(_seenIndex, response.Position.Index);
         request.IsDone = true;
         _open.Remove(request);
-        request.Queried?.Invoke(answer);
+        request.Queried?.Invoke(response);
     }
 
-    private static bool IsRefusal(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Quarantined
+    private static bool IsRejection(ErrorCode code) => code is ErrorCode.NotLeader or ErrorCode.Quarantined
         or ErrorCode.Stopping or ErrorCode.NoQuorum or ErrorCode.OutcomeUnknown or ErrorCode.Overloaded
         or ErrorCode.TooManyOpenRequests;
 
@@ -126,8 +126,8 @@ internal sealed partial class PlainClient
             Invariants.CommandSent(this, request.Command!);
         int sends = request.Sends;
         ReachLeader(process => Submit(process, request, sends), request.IsRepeatable, request.Query is not null);
-        long patienceUs = request.IsQuiet ? random.Between(2_000, 8_000) * 1_000 : random.Between(300, 2_500) * 1_000;
-        world.Events.After(patienceUs, () =>
+        long timeoutUs = request.IsQuiet ? random.Between(2_000, 8_000) * 1_000 : random.Between(300, 2_500) * 1_000;
+        world.Events.After(timeoutUs, () =>
         {
             if (request.IsDone || request.Sends != sends)
                 return;
@@ -140,11 +140,11 @@ internal sealed partial class PlainClient
     {
         if (request.Query is { } query)
         {
-            process.Submit(query, (from, answer) => SendBack(from, () => Answered(request, answer)));
+            process.Submit(query, (from, response) => SendBack(from, () => Responded(request, response)));
             return;
         }
         CommandTicket ticket = process.Submit(
-            WithAnswersKnown(request), (from, answer) => SendBack(from, () => Answered(request, sending, answer)));
+            WithKnownResponses(request), (from, response) => SendBack(from, () => Responded(request, sending, response)));
         world.Events.After(random.Between(500, 6_000) * 1_000, () =>
         {
             // If the client no longer waits for the response, drop the request at the replica, as a silo does when a
@@ -158,7 +158,7 @@ internal sealed partial class PlainClient
     /// Returns the request's command with an up-to-date <c>AnsweredBelow</c> acknowledgment. Without it, the group
     /// could not free old results, and a full request table would reject the request forever.
     /// </summary>
-    private static Command WithAnswersKnown(ClientRequest request)
+    private static Command WithKnownResponses(ClientRequest request)
     {
         Command command = request.Command!;
         if (request.Session is not { } session || session.AnsweredBelow == command.AnsweredBelow)
@@ -186,14 +186,14 @@ internal sealed partial class PlainClient
         });
     }
 
-    private void Finish(ClientRequest request, CommandAnswer? answer)
+    private void Finish(ClientRequest request, CommandAnswer? response)
     {
         if (request.IsDone)
             return;
         request.IsDone = true;
         _open.Remove(request);
         request.Session?.Close(request.Command!.RequestId);
-        request.Commanded?.Invoke(answer);
+        request.Commanded?.Invoke(response);
     }
 
     private void GuessAgain() => _leader = random.Below(world.Peers.Count);

@@ -26,7 +26,7 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
 
     private Invariants.InvariantSet Invariants => world.Invariants;
 
-    private int WindowMax => Math.Max(1, world.Scenario.State.OpenRequestsPerSession - world.Scenario.WindowReserve);
+    private int MaxWindow => Math.Max(1, world.Scenario.State.OpenRequestsPerSession - world.Scenario.WindowReserve);
 
     private SentTime Now => new(Clock.NowUs, world.Events.NowUs);
 
@@ -73,7 +73,8 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
     }
 
     public override string Describe() =>
-        $"session {_session?.Id} held {_session?.Held.Count} open {string.Join(' ', _open.Select(request => request.Command?.ToString() ?? request.Query!.ToString()))}";
+        $"session {_session?.Id} held {_session?.Held.Count} open "
+        + $"{string.Join(' ', _open.Select(request => request.Command?.ToString() ?? request.Query!.ToString()))}";
 
     private void ScheduleStep() => world.Events.After(
         random.Between(1, 2 * world.Scenario.ClientPauseUs),
@@ -91,7 +92,7 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         {
             if (_isDraining)
                 Close(session);
-            else if (!_isResting && _open.Count < 8 && !session.IsClosing && session.Window < WindowMax)
+            else if (!_isResting && _open.Count < 8 && !session.IsClosing && session.Window < MaxWindow)
                 Act(session);
         }
         else if (!_isOpening && !_isResting && !_isDraining)
@@ -109,24 +110,24 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         Ask(new ClientRequest(new Command { CreateSession = create })
         {
             FirstSent = first,
-            Commanded = answer => Opened(answer, ttlUs, first),
+            Commanded = response => Opened(response, ttlUs, first),
         });
     }
 
-    private void Opened(CommandAnswer? answer, long ttlUs, SentTime first)
+    private void Opened(CommandAnswer? response, long ttlUs, SentTime first)
     {
         _isOpening = false;
-        if (answer is not { Result.Error: ErrorCode.Ok })
+        if (response is not { Result.Error: ErrorCode.Ok })
             return;
-        var session = new ClientSession(answer.Result.SessionId, ttlUs);
+        var session = new ClientSession(response.Result.SessionId, ttlUs);
         // Count the session's TTL from the first attempt to create it, because that attempt may be the one that
         // succeeded.
-        session.Answered(first.LocalUs);
+        session.Responded(first.LocalUs);
         if (!session.IsAlive(Clock))
             return;
         _session = session;
         world.Trace.Add($"client {Number}: session {session.Id} ttl {ttlUs}");
-        Invariants.SessionAnswered(BeliefIn(session), first.RealUs);
+        Invariants.SessionCompleted(BeliefIn(session), first.RealUs);
         WatchDeadline(session);
         KeepAlive(session);
     }
@@ -139,22 +140,22 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         if (session.IsOver || session.IsClosing)
             return;
         SentTime sent = Now;
-        ReachLeader(process => process.KeepAlive(session.Id, (from, answer) => SendBack(from, () => KeptAlive(sent, answer))));
+        ReachLeader(process => process.KeepAlive(session.Id, (from, response) => SendBack(from, () => KeptAlive(sent, response))));
         world.Events.After(Clock.RealDuration(session.TtlUs / random.Between(3, 6)), () => KeepAlive(session));
     }
 
-    private void KeptAlive(SentTime sent, KeepAliveAnswer answer)
+    private void KeptAlive(SentTime sent, KeepAliveAnswer response)
     {
-        if (_session is not { IsOver: false } session || session.Id != answer.SessionId)
+        if (_session is not { IsOver: false } session || session.Id != response.SessionId)
             return;
-        switch (answer.Error)
+        switch (response.Error)
         {
             case ErrorCode.Ok:
                 world.Happenings.Count(Happening.SessionKeptAlive);
                 if (!session.IsAlive(Clock))
                     return;
-                session.Answered(sent.LocalUs);
-                Invariants.SessionAnswered(BeliefIn(session), sent.RealUs);
+                session.Responded(sent.LocalUs);
+                Invariants.SessionCompleted(BeliefIn(session), sent.RealUs);
                 break;
             case ErrorCode.SessionNotFound:
                 Invariants.SessionGone(session.Id);

@@ -12,7 +12,7 @@ namespace Coordinator.Simulation.Clients;
 internal sealed class Prober(World world, Prng random)
 {
     private const long RetryUs = 50_000;
-    private const long PatienceUs = 3_000_000;
+    private const long TimeoutUs = 3_000_000;
 
     private int _attempt;
 
@@ -37,13 +37,13 @@ internal sealed class Prober(World world, Prng random)
         if (leader is not null)
         {
             var command = new Command { CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(nonce), TtlUs = ttlUs } };
-            leader.Submit(command, (_, answer) =>
+            leader.Submit(command, (_, response) =>
             {
-                IsServed |= attempt == _attempt && answer.Result.Error == ErrorCode.Ok;
+                IsServed |= attempt == _attempt && response.Result.Error == ErrorCode.Ok;
                 TryAgain(attempt, nonce, ttlUs, RetryUs);
             });
         }
-        TryAgain(attempt, nonce, ttlUs, leader is null ? RetryUs : PatienceUs);
+        TryAgain(attempt, nonce, ttlUs, leader is null ? RetryUs : TimeoutUs);
     }
 
     private void TryAgain(int attempt, byte[] nonce, long ttlUs, long afterUs) => world.Events.After(afterUs, () =>

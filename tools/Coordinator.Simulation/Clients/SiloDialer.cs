@@ -20,10 +20,10 @@ internal static class SiloDialer
             world.Network, world.Events, random, world.PlaceOfClient(client), (int)to.Value - 1, closed, () => connection?.Close());
         stream.ToSilo(() =>
         {
-            if (world.Network.IsRefused(world.PlaceOfClient(client), (int)to.Value - 1))
+            if (world.Network.IsRejected(world.PlaceOfClient(client), (int)to.Value - 1))
             {
                 world.Happenings.Count(Happening.ConnectionRefused);
-                stream.Refuse();
+                stream.Reject();
                 return;
             }
             if (peer?.Reached(forRead: random.Chance(0.5)) is not { } process)

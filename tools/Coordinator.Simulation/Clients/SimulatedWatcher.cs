@@ -20,7 +20,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
 
     public void Start()
     {
-        GoElsewhere();
+        SwitchPeer();
         world.Events.After(random.Between(1_000, 3_000_000), Ask);
     }
 
@@ -58,7 +58,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
         {
             if (ask != _asks)
                 return;
-            GoElsewhere();
+            SwitchPeer();
             Ask();
         });
     }
@@ -66,7 +66,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
     private void Submit(PeerProcess process, Watch watch, int ask, long floor)
     {
         WatchTicket ticket = process.Submit(watch, (from, page) => world.Network.Send(
-            from.Owner.Place, world.PlaceOfClient(client.Number), () => Told(watch, ask, floor, page)));
+            from.Owner.Place, world.PlaceOfClient(client.Number), () => Reported(watch, ask, floor, page)));
         world.Events.After(random.Between(500, 9_000) * 1_000, () =>
         {
             // If the watcher has moved on to a later request, drop this one at the replica, as a silo does when a
@@ -76,23 +76,23 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
         });
     }
 
-    private void Told(Watch watch, int ask, long floor, WatchPage page)
+    private void Reported(Watch watch, int ask, long floor, WatchPage page)
     {
         if (ask != _asks || _isDraining)
             return;
         if (page.Error is ErrorCode.NotLeader or ErrorCode.NoQuorum or ErrorCode.Stopping or ErrorCode.Quarantined)
         {
-            GoElsewhere();
+            SwitchPeer();
         }
         else
         {
-            world.Invariants.WatchAnswered(client, watch, floor, page);
+            world.Invariants.WatchCompleted(client, watch, floor, page);
             // After a compaction, either restart from the current revision or watch the remaining history.
             _asked.FromRevision = page.Error != ErrorCode.Compacted ? page.NextRevision
                 : random.Chance(0.5) ? 0 : page.CompactedRevision + 1;
             _seenIndex = Math.Max(_seenIndex, page.Position.Index);
             if (random.Chance(0.1))
-                GoElsewhere();
+                SwitchPeer();
             if (random.Chance(0.1))
                 Forget();
         }
@@ -103,5 +103,5 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
     /// <summary>Resets the position, like a restarted application that watches from the current revision.</summary>
     private void Forget() => (_asked.FromRevision, _seenIndex) = (0, 0);
 
-    private void GoElsewhere() => _peer = random.Below(world.Peers.Count);
+    private void SwitchPeer() => _peer = random.Below(world.Peers.Count);
 }

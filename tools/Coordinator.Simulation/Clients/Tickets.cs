@@ -6,27 +6,27 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>A command at a replica, with the callback for its response.</summary>
 internal sealed class ClientCommandTicket(
-    Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> answered)
+    Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> responded)
     : CommandTicket(command, payload)
 {
-    public void Answer(PeerProcess process, CommandAnswer answer) => answered(process, answer);
+    public void Response(PeerProcess process, CommandAnswer response) => responded(process, response);
 }
 
 /// <summary>A read at a replica, with the callback for its response.</summary>
-internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAnswer> answered) : QueryTicket(query)
+internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAnswer> responded) : QueryTicket(query)
 {
-    public void Answer(PeerProcess process, QueryAnswer answer) => answered(process, answer);
+    public void Response(PeerProcess process, QueryAnswer response) => responded(process, response);
 }
 
 /// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
-internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> answered) : WatchTicket(watch)
+internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> responded) : WatchTicket(watch)
 {
-    public void Answer(PeerProcess process, WatchPage page) => answered(process, page);
+    public void Response(PeerProcess process, WatchPage page) => responded(process, page);
 }
 
 /// <summary>A keep-alive at a replica, with the callback for its response.</summary>
-internal sealed class ClientKeepAliveTicket(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> answered)
+internal sealed class ClientKeepAliveTicket(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> responded)
     : KeepAliveTicket(sessionId, identity)
 {
-    public void Answer(PeerProcess process, KeepAliveAnswer answer) => answered(process, answer);
+    public void Response(PeerProcess process, KeepAliveAnswer response) => responded(process, response);
 }

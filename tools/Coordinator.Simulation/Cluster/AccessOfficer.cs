@@ -69,7 +69,7 @@ internal sealed class AccessOfficer
         _world.Trace.Add($"officer: {policy}");
         leader.Submit(
             new Command { PutAccessPolicy = new PutAccessPolicy { Policy = policy } },
-            (_, answer) => _world.Trace.Add($"officer: {answer.Result.Error} {answer.Message}"));
+            (_, response) => _world.Trace.Add($"officer: {response.Result.Error} {response.Message}"));
     }
 
     private AccessPolicy Draw()

@@ -16,7 +16,7 @@ internal sealed class Operator(World world, Prng random)
     /// The time after which the operator assumes that the leader will not respond, and sends the membership change
     /// again.
     /// </summary>
-    private const long PatienceUs = 15_000_000;
+    private const long TimeoutUs = 15_000_000;
 
     private readonly List<SimulatedPeer> _leaving = [];
     private PeerPlan? _plan;
@@ -73,12 +73,12 @@ internal sealed class Operator(World world, Prng random)
         }
         int attempt = _tries;
         var command = new Command { ChangePeers = _plan!.Change };
-        leader.Submit(command, (_, answer) =>
+        leader.Submit(command, (_, response) =>
         {
             if (_plan is not null && attempt == _tries)
-                Answered(answer);
+                Responded(response);
         });
-        world.Events.After(PatienceUs, () =>
+        world.Events.After(TimeoutUs, () =>
         {
             if (_plan is null || attempt != _tries)
                 return;
@@ -97,16 +97,16 @@ internal sealed class Operator(World world, Prng random)
         });
     }
 
-    private void Answered(CommandAnswer answer)
+    private void Responded(CommandAnswer response)
     {
-        world.Trace.Add($"operator: {answer.Result.Error} {answer.Message}");
-        switch (answer.Result.Error)
+        world.Trace.Add($"operator: {response.Result.Error} {response.Message}");
+        switch (response.Result.Error)
         {
             case ErrorCode.Ok:
                 Done();
                 return;
             case ErrorCode.PeerChangeRefused or ErrorCode.PeerNotFound or ErrorCode.InvalidRequest:
-                throw new InvariantViolation("no unjustified rejection", $"{_plan!.Change} at {Membership.ConfState}: {answer.Message}");
+                throw new InvariantViolation("no unjustified rejection", $"{_plan!.Change} at {Membership.ConfState}: {response.Message}");
             case ErrorCode.OutcomeUnknown:
                 _mayHaveHappened = true;
                 break;

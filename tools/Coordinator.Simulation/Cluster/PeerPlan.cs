@@ -11,7 +11,7 @@ namespace Coordinator.Simulation.Cluster;
 /// <param name="Leaving">The peers that are no longer members afterward.</param>
 internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? Added, List<PeerId> Leaving)
 {
-    private const int MembersMax = 7;
+    private const int MaxMembers = 7;
 
     /// <summary>Generates a random change, or returns <see langword="null"/> if no safe change was found.</summary>
     public static PeerPlan? Draw(World world, Prng random)
@@ -30,7 +30,7 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
         PeerId[] learners = [.. now.ConfState.Learners.Where(id => !world.PeerOf(id)!.IsLost)];
         switch (random.Below(6))
         {
-            case 0 or 1 when now.Peers.Count < MembersMax && world.HasPlace:
+            case 0 or 1 when now.Peers.Count < MaxMembers && world.HasPlace:
                 return Add(world, random, isVoter: random.Chance(0.2));
             case 2 when learners.Length > 0:
                 return new PeerPlan(Happening.PeerPromoted, Of(Promote(random.Pick(learners))), null, []);

@@ -17,16 +17,16 @@ internal sealed partial class PeerProcess
 
     private readonly List<SiloConnection> _connections = [];
 
-    public CommandTicket Submit(Command command, Action<PeerProcess, CommandAnswer> answered)
+    public CommandTicket Submit(Command command, Action<PeerProcess, CommandAnswer> responded)
     {
         Command asked = command;
-        if (IsOperators(command.Identity))
+        if (IsOperatorToken(command.Identity))
         {
             asked = command.Clone();
             (asked.Identity, asked.Caller) = (Operator, Operator.Name);
         }
-        var ticket = new ClientCommandTicket(asked, asked.ToByteArray(), answered);
-        Ask(machine => machine.Submit(ticket), () => answered(this, new CommandAnswer
+        var ticket = new ClientCommandTicket(asked, asked.ToByteArray(), responded);
+        Ask(machine => machine.Submit(ticket), () => responded(this, new CommandAnswer
         {
             Result = new CommandResult { Error = ErrorCode.NotLeader },
             Position = new Position(),
@@ -34,51 +34,51 @@ internal sealed partial class PeerProcess
         return ticket;
     }
 
-    public void Submit(Query query, Action<PeerProcess, QueryAnswer> answered)
+    public void Submit(Query query, Action<PeerProcess, QueryAnswer> responded)
     {
         Query asked = query;
-        if (IsOperators(query.Identity))
+        if (IsOperatorToken(query.Identity))
         {
             asked = query.Clone();
             asked.Identity = Operator;
         }
         Ask(
-            machine => machine.Submit(new ClientQueryTicket(asked, answered)),
-            () => answered(this, new QueryAnswer { Error = ErrorCode.NotLeader, Position = new Position() }));
+            machine => machine.Submit(new ClientQueryTicket(asked, responded)),
+            () => responded(this, new QueryAnswer { Error = ErrorCode.NotLeader, Position = new Position() }));
     }
 
-    public WatchTicket Submit(Watch watch, Action<PeerProcess, WatchPage> answered)
+    public WatchTicket Submit(Watch watch, Action<PeerProcess, WatchPage> responded)
     {
         Watch asked = watch;
-        if (IsOperators(watch.Identity))
+        if (IsOperatorToken(watch.Identity))
         {
             asked = watch.Clone();
             asked.Identity = Operator;
         }
-        var ticket = new ClientWatchTicket(asked, answered);
-        Ask(machine => machine.Submit(ticket), () => answered(this, new WatchPage { Error = ErrorCode.NotLeader }));
+        var ticket = new ClientWatchTicket(asked, responded);
+        Ask(machine => machine.Submit(ticket), () => responded(this, new WatchPage { Error = ErrorCode.NotLeader }));
         return ticket;
     }
 
-    public void KeepAlive(long sessionId, Action<PeerProcess, KeepAliveAnswer> answered, Identity? guest = null)
+    public void KeepAlive(long sessionId, Action<PeerProcess, KeepAliveAnswer> responded, Identity? guest = null)
     {
-        var ticket = new ClientKeepAliveTicket(sessionId, IsOperators(guest) ? Operator : guest, answered);
-        Ask(machine => machine.Submit(ticket), () => answered(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
+        var ticket = new ClientKeepAliveTicket(sessionId, IsOperatorToken(guest) ? Operator : guest, responded);
+        Ask(machine => machine.Submit(ticket), () => responded(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
     }
 
-    private bool IsOperators(Identity? said) => said is null && _world.Scenario.Guests > 0;
+    private bool IsOperatorToken(Identity? said) => said is null && _world.Scenario.Guests > 0;
 
     /// <summary>Passes a request to this process's replica.</summary>
-    /// <param name="refuse">
+    /// <param name="reject">
     /// Rejects the request if the silo is running but has no replica yet, for example because its database is
     /// unavailable.
     /// </param>
-    private void Ask(Action<ReplicaMachine> request, Action refuse)
+    private void Ask(Action<ReplicaMachine> request, Action reject)
     {
         if (Machine is null && IsAlive)
         {
             _world.Happenings.Count(Happening.AskedWithoutReplica);
-            _world.Events.After(_random.Between(5, 1_000), refuse);
+            _world.Events.After(_random.Between(5, 1_000), reject);
             return;
         }
         Post(machine =>
@@ -103,33 +103,33 @@ internal sealed partial class PeerProcess
             connection.Break();
     }
 
-    private void CollectAnswers(ReplicaEffects effects)
+    private void CollectResponses(ReplicaEffects effects)
     {
-        foreach ((CommandTicket ticket, CommandAnswer answer) in effects.Completed)
+        foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
         {
             if (ticket is ClientCommandTicket mine)
-                _effects.Add(() => mine.Answer(this, answer));
+                _effects.Add(() => mine.Response(this, response));
         }
-        foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
+        foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
         {
             // If the simulator has tampered with this peer's storage, replace its responses with an error. The product
             // makes no guarantees about responses from a tampered state before the tampering is detected.
             QueryAnswer heard = _peer.IsAltered
-                ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = answer.Position }
-                : answer;
-            _effects.Add(() => ((ClientQueryTicket)ticket).Answer(this, heard));
+                ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = response.Position }
+                : response;
+            _effects.Add(() => ((ClientQueryTicket)ticket).Response(this, heard));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
             WatchPage heard = _peer.IsAltered ? new WatchPage { Error = ErrorCode.NotLeader } : page;
-            _effects.Add(() => ((ClientWatchTicket)ticket).Answer(this, heard));
+            _effects.Add(() => ((ClientWatchTicket)ticket).Response(this, heard));
         }
-        foreach ((KeepAliveTicket ticket, KeepAliveAnswer answer) in effects.KeptAlive)
-            _effects.Add(() => ((ClientKeepAliveTicket)ticket).Answer(this, answer));
+        foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
+            _effects.Add(() => ((ClientKeepAliveTicket)ticket).Response(this, response));
         foreach (EndedSession ended in effects.SessionsEnded)
         {
             foreach (SiloConnection connection in _connections)
-                _effects.Add(() => connection.Tell(ended));
+                _effects.Add(() => connection.Report(ended));
         }
     }
 }

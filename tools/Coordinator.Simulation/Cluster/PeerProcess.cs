@@ -52,7 +52,8 @@ internal sealed partial class PeerProcess
     public bool IsAlive { get; private set; } = true;
 
     /// <summary>
-    /// The replica, or <see langword="null"/> until the activation has committed and all state is loaded (safety rule 2).
+    /// The replica, or <see langword="null"/> until the activation has committed and all state is loaded (safety rule
+    /// 2).
     /// </summary>
     public ReplicaMachine? Machine { get; private set; }
 
@@ -104,7 +105,7 @@ internal sealed partial class PeerProcess
     {
         if (Machine is null)
             return;
-        if (IsAnswer(envelope.Message.Type) && envelope.ReceiverEpoch > 0 && envelope.ReceiverEpoch < Epoch)
+        if (IsResponse(envelope.Message.Type) && envelope.ReceiverEpoch > 0 && envelope.ReceiverEpoch < Epoch)
             _world.Happenings.Count(Happening.AnswerToEarlierActivation);
         Post(machine => machine.Receive(envelope));
     }
@@ -133,7 +134,7 @@ internal sealed partial class PeerProcess
         });
     }
 
-    private static bool IsAnswer(MessageType type) => type is MessageType.AppResp or MessageType.VoteResp
+    private static bool IsResponse(MessageType type) => type is MessageType.AppResp or MessageType.VoteResp
         or MessageType.PreVoteResp or MessageType.HeartbeatResp or MessageType.ReadIndexResp;
 
     private static long LastIndexOf(LoadedPeer loaded) =>
@@ -226,7 +227,7 @@ internal sealed partial class PeerProcess
         foreach (Envelope envelope in effects.Send)
             _effects.Add(() => Send(envelope));
         _storage.Collect(effects, _effects);
-        CollectAnswers(effects);
+        CollectResponses(effects);
         int count = _effects.Count;
         bool crashes = _crashesBetweenEffects && count > 0;
         if (crashes)
@@ -248,7 +249,7 @@ internal sealed partial class PeerProcess
     {
         // Crash instead of sending tampered data to another peer. The recipient's state would become equally wrong, and
         // corruption that affects a majority cannot be detected.
-        if (_peer.IsAltered && HandsOnAltered(envelope.Message))
+        if (_peer.IsAltered && SendsAlteredData(envelope.Message))
         {
             _peer.Crash(this);
             return;
@@ -267,7 +268,7 @@ internal sealed partial class PeerProcess
             Post(machine => machine.ReportUnreachable(envelope.To));
     }
 
-    private bool HandsOnAltered(Message message)
+    private bool SendsAlteredData(Message message)
     {
         EntrySlice entries = message.Entries;
         return message.Type == MessageType.Snap || (message.Type == MessageType.App && !entries.IsEmpty
@@ -277,6 +278,8 @@ internal sealed partial class PeerProcess
     private void TraceSend(Envelope envelope)
     {
         Message message = envelope.Message;
-        _world.Trace.Add($"peer {Peer}.{Epoch}: {message.Type} to {message.To} term {message.Term} index {message.Index}/{message.LogTerm} {message.Entries.Count} entries commit {message.Commit}{(message.Reject ? " REJECT" : "")}");
+        _world.Trace.Add(
+            $"peer {Peer}.{Epoch}: {message.Type} to {message.To} term {message.Term} index {message.Index}/{message.LogTerm} "
+            + $"{message.Entries.Count} entries commit {message.Commit}{(message.Reject ? " REJECT" : "")}");
     }
 }

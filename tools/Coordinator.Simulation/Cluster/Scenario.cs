@@ -24,7 +24,7 @@ internal sealed record Scenario
     public required int Peers { get; init; }
 
     /// <summary>The maximum number of peers, including those that join later.</summary>
-    public int PeersMax => Peers + 6;
+    public int MaxPeers => Peers + 6;
 
     public required int Clients { get; init; }
 
@@ -41,7 +41,7 @@ internal sealed record Scenario
     public required NetworkFaults Network { get; init; }
 
     /// <summary>The maximum deviation of a clock's rate from 1.</summary>
-    public required double DriftMax { get; init; }
+    public required double MaxDrift { get; init; }
 
     public required long SafetyUs { get; init; }
 
@@ -118,7 +118,7 @@ internal sealed record Scenario
                     : 16 * 1024 * 1024,
             },
             Network = DrawNetwork(random, isQuiet),
-            DriftMax = random.Chance(0.5) ? 0.004 : 0,
+            MaxDrift = random.Chance(0.5) ? 0.004 : 0,
             SafetyUs = random.Between(20, 80) * 1_000_000,
             FaultIntervalUs = random.Between(500, 6_000) * 1_000,
             Faults = isQuiet ? [] : DrawFaults(random.Fork()),

@@ -20,7 +20,7 @@ internal sealed class SiloConnection(
     private const long AskAgainUs = 50_000;
 
     /// <summary>How long a request waits for a leader.</summary>
-    private readonly long _patienceUs = random.Skewed(100_000, 5_000_000);
+    private readonly long _timeoutUs = random.Skewed(100_000, 5_000_000);
     private readonly Dictionary<long, CommandTicket> _open = [];
     private readonly SortedDictionary<long, SiloWatch> _watches = [];
     private readonly HashSet<long> _watched = [];
@@ -40,13 +40,13 @@ internal sealed class SiloConnection(
                 });
                 break;
             case ClientFrame.BodyOneofCase.Command:
-                Submit(frame.CorrelationId, frame.Command, events.NowUs + _patienceUs);
+                Submit(frame.CorrelationId, frame.Command, events.NowUs + _timeoutUs);
                 break;
             case ClientFrame.BodyOneofCase.Query:
-                Submit(frame.CorrelationId, frame.Query, events.NowUs + _patienceUs);
+                Submit(frame.CorrelationId, frame.Query, events.NowUs + _timeoutUs);
                 break;
             case ClientFrame.BodyOneofCase.KeepAlive:
-                KeepAlive(frame.CorrelationId, frame.KeepAlive.SessionId, events.NowUs + _patienceUs);
+                KeepAlive(frame.CorrelationId, frame.KeepAlive.SessionId, events.NowUs + _timeoutUs);
                 break;
             case ClientFrame.BodyOneofCase.Watch:
                 Watch(frame.CorrelationId, frame.Watch);
@@ -60,7 +60,7 @@ internal sealed class SiloConnection(
         }
     }
 
-    public void Tell(EndedSession ended)
+    public void Report(EndedSession ended)
     {
         if (!_watched.Remove(ended.SessionId))
             return;
@@ -85,44 +85,44 @@ internal sealed class SiloConnection(
         process.Closed(this);
     }
 
-    private void Submit(long correlationId, Command command, long untilUs) => _open[correlationId] = process.Submit(command, (_, answer) =>
+    private void Submit(long correlationId, Command command, long untilUs) => _open[correlationId] = process.Submit(command, (_, response) =>
     {
-        if (answer.Result.Error == ErrorCode.NotLeader)
+        if (response.Result.Error == ErrorCode.NotLeader)
         {
-            if (IsAskedAgain(untilUs, () => _open.ContainsKey(correlationId), () => Submit(correlationId, command, untilUs)))
+            if (TakePendingNotification(untilUs, () => _open.ContainsKey(correlationId), () => Submit(correlationId, command, untilUs)))
                 return;
-            (answer.Result.Error, answer.LeaderHint) = Misrouted();
+            (response.Result.Error, response.LeaderHint) = Misrouted();
         }
         _open.Remove(correlationId);
-        Send(new ServerFrame { CorrelationId = correlationId, Command = answer });
+        Send(new ServerFrame { CorrelationId = correlationId, Command = response });
     });
 
-    private void Submit(long correlationId, Query query, long untilUs) => process.Submit(query, (_, answer) =>
+    private void Submit(long correlationId, Query query, long untilUs) => process.Submit(query, (_, response) =>
     {
-        if (answer.Error == ErrorCode.NotLeader)
+        if (response.Error == ErrorCode.NotLeader)
         {
-            if (IsAskedAgain(untilUs, () => true, () => Submit(correlationId, query, untilUs)))
+            if (TakePendingNotification(untilUs, () => true, () => Submit(correlationId, query, untilUs)))
                 return;
-            (answer.Error, answer.LeaderHint) = Misrouted();
+            (response.Error, response.LeaderHint) = Misrouted();
         }
-        Send(new ServerFrame { CorrelationId = correlationId, Query = answer });
+        Send(new ServerFrame { CorrelationId = correlationId, Query = response });
     });
 
-    private void KeepAlive(long correlationId, long sessionId, long untilUs) => process.KeepAlive(sessionId, (_, answer) =>
+    private void KeepAlive(long correlationId, long sessionId, long untilUs) => process.KeepAlive(sessionId, (_, response) =>
     {
-        if (answer.Error == ErrorCode.NotLeader)
+        if (response.Error == ErrorCode.NotLeader)
         {
-            if (IsAskedAgain(untilUs, () => true, () => KeepAlive(correlationId, sessionId, untilUs)))
+            if (TakePendingNotification(untilUs, () => true, () => KeepAlive(correlationId, sessionId, untilUs)))
                 return;
-            answer.Error = Misrouted().Error;
+            response.Error = Misrouted().Error;
         }
-        if (answer.Error == ErrorCode.Ok)
+        if (response.Error == ErrorCode.Ok)
             _watched.Add(sessionId);
-        Send(new ServerFrame { CorrelationId = correlationId, KeepAlive = answer });
+        Send(new ServerFrame { CorrelationId = correlationId, KeepAlive = response });
     });
 
     /// <summary>Schedules a retry if no leader is known and the timeout has not elapsed.</summary>
-    private bool IsAskedAgain(long untilUs, Func<bool> isWanted, Action ask)
+    private bool TakePendingNotification(long untilUs, Func<bool> isWanted, Action ask)
     {
         if (_isClosed || LeaderHint().Length > 0 || events.NowUs >= untilUs)
             return false;

@@ -10,7 +10,7 @@ internal sealed class SiloWatch(PeerProcess process, Watch watch, EventQueue eve
 {
     protected override long NowUs => events.NowUs;
 
-    protected override WatchTicket Submit(Watch next) => process.Submit(next, (_, page) => Answered(page));
+    protected override WatchTicket Submit(Watch next) => process.Submit(next, (_, page) => Responded(page));
 
     protected override void Forget(WatchTicket ticket) => process.Forget(ticket);
 

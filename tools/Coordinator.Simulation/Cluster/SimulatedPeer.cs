@@ -35,7 +35,8 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     public PeerProcess? Newest => Processes.Count > 0 ? Processes[^1] : null;
 
     /// <summary>
-    /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (safety rule 1).
+    /// Whether the peer's storage was rolled back or emptied. It can then rejoin only with a new peer ID (safety rule
+    /// 1).
     /// </summary>
     public bool IsLost { get; set; }
 

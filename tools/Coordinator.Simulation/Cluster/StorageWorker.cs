@@ -22,19 +22,19 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
         // Read the durability marker before activating the peer. If it were read afterward, a newer process could
         // already have written a later epoch to it, which would look like a rollback.
         StorageWitness? file = peer.File;
-        Database.Activate(peer.Key, answer => Activated(answer, file));
+        Database.Activate(peer.Key, response => Activated(response, file));
     }
 
-    private void Activated(ActivationAnswer answer, StorageWitness? file)
+    private void Activated(ActivationResponse response, StorageWitness? file)
     {
         if (!process.IsAlive)
             return;
-        switch (answer)
+        switch (response)
         {
-            case ActivationAnswer.Activated activated:
+            case ActivationResponse.Activated activated:
                 process.Activated(activated.Peer, new StorageEvidence(file));
                 break;
-            case ActivationAnswer.Unavailable:
+            case ActivationResponse.Unavailable:
                 world.Events.After(random.Between(100_000, 400_000), () =>
                 {
                     if (process.IsAlive)
@@ -42,8 +42,8 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
                 });
                 break;
             default:
-                world.Trace.Add($"peer {peer.Id}: cannot be activated: {answer}");
-                InvariantSet.NotActivated(process, answer);
+                world.Trace.Add($"peer {peer.Id}: cannot be activated: {response}");
+                InvariantSet.NotActivated(process, response);
                 break;
         }
     }
@@ -58,8 +58,8 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
             actions.Add(() => WriteSnapshot(snapshot, RetryMinUs));
         if (effects.SnapshotInForce is { } inForce)
             actions.Add(() => world.Events.After(random.Between(500, 50_000), () => Database.DeleteChunksExcept(peer.Key, inForce)));
-        if (effects.RecordWitness is { } witness)
-            actions.Add(() => Record(witness));
+        if (effects.RecordWitness is { } marker)
+            actions.Add(() => Record(marker));
         if (effects.Reactivate is { } request)
             actions.Add(() => Reactivate(request, RetryMinUs));
     }
@@ -68,15 +68,15 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
     /// Writes the durability marker atomically, like a file rename, so either the old or the new contents survive a
     /// crash.
     /// </summary>
-    private void Record(StorageWitness witness) => world.Events.After(random.Skewed(100, 30_000), () =>
+    private void Record(StorageWitness marker) => world.Events.After(random.Skewed(100, 30_000), () =>
     {
         if (!process.IsAlive)
             return;
         // Two processes of the same peer would have separate durability marker files. The simulator keeps only the
         // marker of the newer process.
-        if (peer.File is null || peer.File.Mark.Epoch <= witness.Mark.Epoch)
-            peer.File = witness;
-        world.Events.After(random.Between(50, 500), () => process.Post(machine => machine.WitnessRecorded(witness.Mark)));
+        if (peer.File is null || peer.File.Mark.Epoch <= marker.Mark.Epoch)
+            peer.File = marker;
+        world.Events.After(random.Between(50, 500), () => process.Post(machine => machine.WitnessRecorded(marker.Mark)));
     });
 
     private void Write(PeerWrite write) => Database.Write(write, outcome =>
@@ -86,14 +86,14 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
         process.Post(machine => machine.WriteEnded(write.Epoch, outcome));
     });
 
-    private void ReadEpoch(long asked) => Database.ReadEpoch(peer.Key, answer =>
+    private void ReadEpoch(long asked) => Database.ReadEpoch(peer.Key, response =>
     {
-        if (answer.IsAvailable && answer.Epoch == asked)
+        if (response.IsAvailable && response.Epoch == asked)
             world.Happenings.Count(Happening.EpochConfirmed);
         process.Post(machine =>
         {
-            if (answer.IsAvailable)
-                machine.EpochRead(asked, answer.Epoch);
+            if (response.IsAvailable)
+                machine.EpochRead(asked, response.Epoch);
             else
                 machine.EpochUnavailable(asked);
         });
@@ -122,30 +122,30 @@ internal sealed class StorageWorker(World world, SimulatedPeer peer, PeerProcess
         long mark = Database.NewMark();
         long[] earlier = [.. _tries];
         _tries.Add(mark);
-        Database.Reactivate(peer.Key, request.Epoch, request.AcknowledgedWriteSeq, mark, earlier, answer =>
+        Database.Reactivate(peer.Key, request.Epoch, request.AcknowledgedWriteSeq, mark, earlier, response =>
         {
             if (process.IsAlive)
-                Settle(request, answer, delayUs);
+                Settle(request, response, delayUs);
         });
     }
 
-    private void Settle(ReactivationRequest request, ActivationAnswer answer, long delayUs)
+    private void Settle(ReactivationRequest request, ActivationResponse response, long delayUs)
     {
-        switch (answer)
+        switch (response)
         {
-            case ActivationAnswer.Activated { Peer.Damage: { } damage }:
+            case ActivationResponse.Activated { Peer.Damage: { } damage }:
                 process.Post(machine => machine.Halt(ServiceState.Quarantined, damage));
                 break;
-            case ActivationAnswer.Activated activated:
+            case ActivationResponse.Activated activated:
                 process.ReactivatedAs(activated.Peer);
                 break;
-            case ActivationAnswer.Superseded superseded:
+            case ActivationResponse.Superseded superseded:
                 process.Post(machine => machine.Halt(ServiceState.Stopped, $"Activation {superseded.Epoch} has taken over."));
                 break;
-            case ActivationAnswer.Missing:
+            case ActivationResponse.Missing:
                 process.Post(machine => machine.Halt(ServiceState.Quarantined, "The peer's row is missing."));
                 break;
-            case ActivationAnswer.WentBack wentBack:
+            case ActivationResponse.WentBack wentBack:
                 process.Post(machine => machine.WentBack(wentBack.Detail));
                 break;
             default:

@@ -31,10 +31,10 @@ internal sealed class UpgradeConfirmer(World world, Prng random)
         world.Trace.Add($"operator: confirms level {Confirmed}");
         var command = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = Confirmed } };
         PeerProcess? leader = world.Peers.SelectMany(peer => peer.Processes).FirstOrDefault(process => process.IsLeader);
-        leader?.Submit(command, (_, answer) =>
+        leader?.Submit(command, (_, response) =>
         {
-            world.Trace.Add($"operator: {answer.Result.Error} {answer.Message}");
-            _isOver |= answer.Result.Error == ErrorCode.Ok;
+            world.Trace.Add($"operator: {response.Result.Error} {response.Message}");
+            _isOver |= response.Result.Error == ErrorCode.Ok;
         });
         world.Events.After(random.Between(500_000, 5_000_000), Ask);
     }

@@ -82,7 +82,7 @@ internal sealed class World
         .MaxBy(peer => peer.Newest!.Machine!.Raft.Term);
 
     /// <summary>Whether the network has room for another peer.</summary>
-    public bool HasPlace => Peers.Count < Scenario.PeersMax;
+    public bool HasPlace => Peers.Count < Scenario.MaxPeers;
 
     /// <summary>
     /// Returns whether a peer is a member with intact storage. Such a peer must be fully caught up at the end of the
@@ -90,5 +90,5 @@ internal sealed class World
     /// </summary>
     public bool IsSound(SimulatedPeer peer) => !peer.IsLost && Invariants.Membership.ConfState.Contains(peer.Id);
 
-    public int PlaceOfClient(int client) => Scenario.PeersMax + client;
+    public int PlaceOfClient(int client) => Scenario.MaxPeers + client;
 }

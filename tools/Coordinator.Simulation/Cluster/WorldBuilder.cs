@@ -33,7 +33,7 @@ internal static class WorldBuilder
             Trace = trace,
             Happenings = happenings,
             Scheduling = random.Fork(),
-            Network = new SimulatedNetwork(scenario.PeersMax + scenario.Clients, events, random.Fork(), happenings)
+            Network = new SimulatedNetwork(scenario.MaxPeers + scenario.Clients, events, random.Fork(), happenings)
             {
                 Faults = scenario.Network,
             },
@@ -133,7 +133,7 @@ internal static class WorldBuilder
         {
             Plants = world.Bug.Storage,
             Landing = world.Invariants.Landing,
-            Refusing = InvariantSet.Refusing,
+            Rejecting = InvariantSet.Rejecting,
             Activating = world.Invariants.RowActivated,
         };
         world.Databases.Add(database);
@@ -141,5 +141,5 @@ internal static class WorldBuilder
     }
 
     private static NodeClock DrawClock(World world, Prng random) => new(
-        world.Events, 1 + (world.Scenario.DriftMax * ((2 * random.Fraction()) - 1)), random.Below(1L << 40));
+        world.Events, 1 + (world.Scenario.MaxDrift * ((2 * random.Fraction()) - 1)), random.Below(1L << 40));
 }

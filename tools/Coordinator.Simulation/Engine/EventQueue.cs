@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Engine;
 /// </remarks>
 internal sealed class EventQueue
 {
-    private const long EventsPerSecondMax = 500_000;
+    private const long MaxEventsPerSecond = 500_000;
 
     private readonly PriorityQueue<Action, Moment> _events = new();
     private long _sequence;
@@ -49,7 +49,7 @@ internal sealed class EventQueue
         long second = NowUs / 1_000_000;
         if (second != _second)
             (_second, _executedBefore) = (second, Executed);
-        if (Executed - _executedBefore > EventsPerSecondMax)
-            throw new InvariantViolation("traffic is bounded", $"more than {EventsPerSecondMax} events in second {second}");
+        if (Executed - _executedBefore > MaxEventsPerSecond)
+            throw new InvariantViolation("traffic is bounded", $"more than {MaxEventsPerSecond} events in second {second}");
     }
 }

@@ -67,7 +67,8 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         {
             // A peer that has lost its storage is normally not restarted, unless it still has to detect the loss. A
             // peer whose row was deleted is restarted occasionally, because only a start attempt detects a missing row.
-            bool isUnfound = peer is { IsFound: false } and ({ IsOld: true } or { IsDamaged: true }) || (peer is { IsAltered: true, IsFound: false } && !_isOver);
+            bool isUnfound = peer is { IsFound: false } and ({ IsOld: true } or { IsDamaged: true })
+                || (peer is { IsAltered: true, IsFound: false } && !_isOver);
             bool isStartable = !peer.IsRetired && (!peer.IsLost || isUnfound || (peer.IsEmptied && random.Chance(0.2)));
             if (peer.Newest is null && isStartable && !peer.IsHeldDown)
             {
@@ -89,7 +90,7 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
     private void Inject(PlannedFault fault)
     {
         world.Trace.Add($"fault {fault.Number}: {fault.Kind}");
-        if (new InjectedFault(world, new Prng(fault.Seed)).TryHappen(fault.Kind))
+        if (new InjectedFault(world, new Prng(fault.Seed)).TryInject(fault.Kind))
             world.Happenings.Count(fault.Kind);
         else
             world.Trace.Add($"fault {fault.Number}: no target");

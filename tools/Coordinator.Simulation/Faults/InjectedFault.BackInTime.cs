@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Faults;
 /// </remarks>
 internal sealed partial class InjectedFault
 {
-    private bool TryGoBack(SimulatedDatabase database)
+    private bool TryRollBackDatabase(SimulatedDatabase database)
     {
         List<SimulatedPeer> peers = world.Peers.FindAll(peer => peer.Database == database && !peer.IsRetired);
         if (peers.Count == 0 || !IsMinority(peers) || !peers.TrueForAll(IsVoter))
@@ -39,19 +39,19 @@ internal sealed partial class InjectedFault
         return true;
     }
 
-    private void Hinder(SimulatedPeer old, SimulatedPeer[] witnesses)
+    private void Hinder(SimulatedPeer old, SimulatedPeer[] durabilityMarkers)
     {
         bool isCutOff = random.Chance(0.5);
         bool isRestarted = random.Chance(0.5);
         long durationUs = Scenario.Options.ElectionTimeoutUs * random.Between(1, 8);
-        foreach (SimulatedPeer witness in witnesses)
+        foreach (SimulatedPeer marker in durabilityMarkers)
         {
             if (isRestarted)
-                witness.CrashAll();
+                marker.CrashAll();
             if (!isCutOff)
                 continue;
-            world.Network.Cut(old.Place, witness.Place, durationUs);
-            world.Network.Cut(witness.Place, old.Place, durationUs);
+            world.Network.Cut(old.Place, marker.Place, durationUs);
+            world.Network.Cut(marker.Place, old.Place, durationUs);
         }
     }
 

@@ -100,7 +100,7 @@ internal sealed partial class InjectedFault
         for (int other = 0; other < network.Places; other++)
         {
             if (other != silo && (isOfAll || random.Chance(0.5)))
-                network.Refuse(silo, other, durationUs);
+                network.Reject(silo, other, durationUs);
         }
     }
 

@@ -25,7 +25,7 @@ internal sealed partial class InjectedFault
                     UnknownNotExecutedChance = random.Fraction() * 0.2,
                     UnknownExecutedChance = random.Fraction() * 0.2,
                     UnknownLateChance = random.Fraction() * 0.2,
-                    AnswerLostChance = random.Fraction() * 0.3,
+                    ResponseLostChance = random.Fraction() * 0.3,
                 });
                 return true;
             case FaultKind.RowLocked:
@@ -43,7 +43,7 @@ internal sealed partial class InjectedFault
                 (random.Chance(0.6) && LeadingPeer() is { } leader ? leader.Database : database).Stall(random.Skewed(100_000, 15_000_000));
                 return true;
             case FaultKind.DatabaseBackInTime:
-                return TryGoBack(database);
+                return TryRollBackDatabase(database);
             case FaultKind.DatabaseFailedOver when world.Peers.TrueForAll(peer => !peer.IsLost || peer.IsRetired):
                 database.FailOver();
                 return true;

@@ -18,7 +18,7 @@ internal sealed partial class InjectedFault(World world, Prng random)
     /// <summary>
     /// Injects the fault. Returns <see langword="false"/> and changes nothing if there is no suitable target.
     /// </summary>
-    public bool TryHappen(FaultKind kind) => kind switch
+    public bool TryInject(FaultKind kind) => kind switch
     {
         FaultKind.CrashAtOnce or FaultKind.CrashBetweenEffects or FaultKind.LongOutage or FaultKind.RollingRestart
             or FaultKind.Pause or FaultKind.Suspend or FaultKind.ClockJumpBack or FaultKind.ClockJumpAhead

@@ -28,18 +28,18 @@ internal sealed class ConfigHistory(EventQueue events)
             _requests.Sent(client, query, new ConfigInput.Get(get.Key));
     }
 
-    public void Answered(Command command, CommandResult result)
+    public void Responded(Command command, CommandResult result)
     {
         if (InputOf(command) is { } input && KeyFamilies.IsChangedAlone(input.Key) && OutputOf(input, result) is { } output)
-            _requests.Answered(command, output);
+            _requests.Responded(command, output);
     }
 
-    public void Answered(Query query, QueryAnswer answer)
+    public void Responded(Query query, QueryAnswer response)
     {
         if (query is not { GetConfig: { Revision: 0 } get } || !KeyFamilies.IsChangedAlone(get.Key))
             return;
-        if (FoundBy(answer) is { } output)
-            _requests.Answered(query, output);
+        if (FoundBy(response) is { } output)
+            _requests.Responded(query, output);
     }
 
     public void NeverExecuted(Command command) => _requests.HadNoEffect(command);
@@ -113,7 +113,7 @@ internal sealed class ConfigHistory(EventQueue events)
         bool isThen = result.Outcome == Outcome.Done;
         // The response to a retried transaction reports only which branch ran and the revision, so the operation's own
         // result can be unknown.
-        ConfigOutput? told = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
+        ConfigOutput? reported = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
         {
             (ConfigAction.Get, [{ Entry: { } entry }]) => FoundIn(entry),
             (ConfigAction.Get, [_]) => new ConfigOutput.NotFound(),
@@ -122,10 +122,10 @@ internal sealed class ConfigHistory(EventQueue events)
             (ConfigAction.Delete, [_]) => new ConfigOutput.Deleted(result.Revision),
             _ => null,
         };
-        return new ConfigOutput.Transacted(isThen, result.Revision, told);
+        return new ConfigOutput.Transacted(isThen, result.Revision, reported);
     }
 
-    private static ConfigOutput? FoundBy(QueryAnswer answer) => answer switch
+    private static ConfigOutput? FoundBy(QueryAnswer response) => response switch
     {
         { Error: ErrorCode.KeyNotFound } => new ConfigOutput.NotFound(),
         { Error: ErrorCode.Ok, Entries: [{ } entry] } => FoundIn(entry),

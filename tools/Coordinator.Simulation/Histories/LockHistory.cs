@@ -49,7 +49,7 @@ internal sealed class LockHistory(EventQueue events)
         }
     }
 
-    public void Answered(Command command, CommandResult result)
+    public void Responded(Command command, CommandResult result)
     {
         switch (command.OperationCase)
         {
@@ -62,10 +62,10 @@ internal sealed class LockHistory(EventQueue events)
                 AcquireEnded(asked, result);
                 break;
             case Command.OperationOneofCase.ReleaseLock when result.Outcome == Outcome.Released:
-                _requests.Answered(command, new LockOutput.Released(result.Token));
+                _requests.Responded(command, new LockOutput.Released(result.Token));
                 break;
             case Command.OperationOneofCase.ReleaseLock when result.Error == ErrorCode.LockNotHeld:
-                _requests.Answered(command, new LockOutput.NotHeld());
+                _requests.Responded(command, new LockOutput.NotHeld());
                 break;
             case Command.OperationOneofCase.EndSession when result.Error == ErrorCode.Ok:
                 SessionHasEnded(command.SessionId);
@@ -73,14 +73,14 @@ internal sealed class LockHistory(EventQueue events)
         }
     }
 
-    public void Answered(Query query, QueryAnswer answer)
+    public void Responded(Query query, QueryAnswer response)
     {
         if (query.QueryCase != Query.QueryOneofCase.GetLock)
             return;
-        if (answer.Error == ErrorCode.LockNotFound)
-            _requests.Answered(query, new LockOutput.Free());
-        else if (answer is { Error: ErrorCode.Ok, Locks: [{ Holders: [{ } holder, ..] }] })
-            _requests.Answered(query, new LockOutput.Holder(holder.SessionId, holder.Token));
+        if (response.Error == ErrorCode.LockNotFound)
+            _requests.Responded(query, new LockOutput.Free());
+        else if (response is { Error: ErrorCode.Ok, Locks: [{ Holders: [{ } holder, ..] }] })
+            _requests.Responded(query, new LockOutput.Holder(holder.SessionId, holder.Token));
     }
 
     public void SessionMayEnd(long session) => SessionOf(session).MayEnd(_requests);
@@ -92,23 +92,23 @@ internal sealed class LockHistory(EventQueue events)
         switch (result.Outcome)
         {
             case Outcome.Granted:
-                _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.Granted(result.Token));
                 break;
             case Outcome.NotAcquired:
-                _requests.Answered(asked.Acquire, new LockOutput.NotAcquired());
+                _requests.Responded(asked.Acquire, new LockOutput.NotAcquired());
                 break;
             // A fencing token in the result means that the lock was granted first, and the cancellation then released
             // it.
             case Outcome.Cancelled when result.Token != 0:
-                _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
-                _requests.Answered(asked.Withdrawal, new LockOutput.Released(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.Granted(result.Token));
+                _requests.Responded(asked.Withdrawal, new LockOutput.Released(result.Token));
                 break;
             case Outcome.Cancelled:
                 _requests.HadNoEffect(asked.Acquire);
                 _requests.HadNoEffect(asked.Withdrawal);
                 break;
             case Outcome.None when result is { Error: ErrorCode.LockAlreadyHeld, Token: not 0 }:
-                _requests.Answered(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
                 break;
             // The request was rejected without observing the lock's holder. For `LockAlreadyHeld` without a token, the
             // session was only waiting for the lock in another request.

@@ -37,7 +37,7 @@ internal sealed class LockSession(long id)
         MayEnd(requests);
         _hasEnded = true;
         foreach (LockEnd end in _locks)
-            requests.Answered(end, new LockOutput.Ended());
+            requests.Responded(end, new LockOutput.Ended());
     }
 
     private sealed record LockEnd(string Name, int Client);

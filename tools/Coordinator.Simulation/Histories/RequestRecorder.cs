@@ -30,7 +30,7 @@ internal sealed class RequestRecorder<TInput, TOutput>(EventQueue events)
             _operations.Add(request, _recorder.Invoke(client, input));
     }
 
-    public void Answered(object request, TOutput output)
+    public void Responded(object request, TOutput output)
     {
         if (TryEnd(request, out int operation))
             _recorder.Return(operation, output);

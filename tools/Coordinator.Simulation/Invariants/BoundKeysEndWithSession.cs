@@ -27,14 +27,15 @@ internal sealed class BoundKeysEndWithSession : Invariant
     public override void Applied(PeerProcess process, CommittedEntry known, in Entry entry, in ApplyResult result, ulong hash) =>
         Check(process, known);
 
-    public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
         if (query.GetConfig is { Revision: not 0 } || query.ListConfig is { Revision: not 0 })
             return;
-        foreach (ConfigEntry entry in answer.Entries)
+        foreach (ConfigEntry entry in response.Entries)
         {
-            bool isOver = _endIndex.TryGetValue(entry.SessionId, out long endIndex) && endIndex <= answer.Position.Index;
-            Require(!isOver, () => $"client {client.Number} read {entry.Key} at {answer.Position.Index}, but the key's session {entry.SessionId} ended at {endIndex}");
+            bool isOver = _endIndex.TryGetValue(entry.SessionId, out long endIndex) && endIndex <= response.Position.Index;
+            Require(!isOver,
+                () => $"client {client.Number} read {entry.Key} at {response.Position.Index}, but the key's session {entry.SessionId} ended at {endIndex}");
         }
     }
 
@@ -45,7 +46,8 @@ internal sealed class BoundKeysEndWithSession : Invariant
         foreach (EndedSession ended in entry.SessionsEnded)
         {
             IReadOnlySet<string> keys = process.Machine!.State.Config.KeysOf(ended.SessionId);
-            Require(keys.Count == 0, () => $"peer {process.Peer} still has the keys {string.Join(' ', keys)} of session {ended.SessionId}, which ended at {entry.Index}");
+            Require(keys.Count == 0,
+                () => $"peer {process.Peer} still has the keys {string.Join(' ', keys)} of session {ended.SessionId}, which ended at {entry.Index}");
         }
     }
 }

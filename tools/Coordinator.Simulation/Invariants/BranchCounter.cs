@@ -41,7 +41,8 @@ internal sealed class BranchCounter(Happenings happenings)
     {
         if (!process.IsLeader)
         {
-            happenings.Count(Happening.ReadByFollower, effects.Answered.Count(read => read is { Ticket.Query.Serializable: false, Answer.Error: ErrorCode.Ok }));
+            happenings.Count(Happening.ReadByFollower,
+                effects.Answered.Count(read => read is { Ticket.Query.Serializable: false, Answer.Error: ErrorCode.Ok }));
             return;
         }
         if (effects.Persist is { CompactThrough: > 0 and long compacted }

@@ -13,7 +13,7 @@ internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 
     protected override string Name => "the client's deadline comes first";
 
-    public override void SessionAnswered(SessionBelief session, long sentUs) =>
+    public override void SessionCompleted(SessionBelief session, long sentUs) =>
         _sessions[session.Id] = session;
 
     public override void Committed(PeerProcess process, CommittedEntry entry)

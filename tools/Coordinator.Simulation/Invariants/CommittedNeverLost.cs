@@ -26,17 +26,18 @@ internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : 
             () => $"entry {entry.Index} of term {entry.Entry.Term} was applied, but is durable only on {string.Join(' ', durable)}");
     }
 
-    public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer) =>
+    public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response) =>
         Require(
-            answer.Result.Error != ErrorCode.Ok || answer.Position.Index <= log.LastIndex,
-            () => $"client {client.Number} received a response at index {answer.Position.Index}, but the history ends at {log.LastIndex}");
+            response.Result.Error != ErrorCode.Ok || response.Position.Index <= log.LastIndex,
+            () => $"client {client.Number} received a response at index {response.Position.Index}, but the history ends at {log.LastIndex}");
 
     public override void AtEnd(World world)
     {
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
-                Require(machine.State.AppliedIndex == log.LastIndex, () => $"peer {peer.Id} has applied index {machine.State.AppliedIndex}, but the history ends at {log.LastIndex}");
+                Require(machine.State.AppliedIndex == log.LastIndex,
+                    () => $"peer {peer.Id} has applied index {machine.State.AppliedIndex}, but the history ends at {log.LastIndex}");
         }
     }
 

@@ -8,7 +8,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that the compacted revision depends only on the log, so that it is the same on every replica after each
-/// entry. A manual compaction is rejected only if its revision is already compacted or is in the future (safety rule 22).
+/// entry. A manual compaction is rejected only if its revision is already compacted or is in the future (safety rule
+/// 22).
 /// </summary>
 internal sealed class CompactionAgrees(CommittedLog log, ConfigLedger ledger) : Invariant
 {

@@ -21,7 +21,7 @@ internal sealed partial class ConfigLedger
         _keptBytes += bytes;
     }
 
-    private void ForgetWhatIsTooMuch()
+    private void CompactByLimits()
     {
         Compact(Revision - settings.HistoryRevisions);
         while (_kept.TryPeek(out (long Revision, long LogTimeUs, long Bytes) oldest)

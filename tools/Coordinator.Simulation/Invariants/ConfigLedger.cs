@@ -67,9 +67,9 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
         _index = entry.Index;
         _logTimeUs = Math.Max(_logTimeUs, entry.Entry.Stamp);
         // Clocks differ slightly, so only a time that is far behind counts as a clock that was set back.
-        long toldMs = entry.Command?.UnixMs ?? 0;
-        if (toldMs > UnixMs || (toldMs > 0 && toldMs < UnixMs - CoordinationState.ClocksDifferMs))
-            UnixMs = toldMs;
+        long reportedMs = entry.Command?.UnixMs ?? 0;
+        if (reportedMs > UnixMs || (reportedMs > 0 && reportedMs < UnixMs - CoordinationState.ClocksDifferMs))
+            UnixMs = reportedMs;
         // End the sessions that this entry's timestamp expires before executing its command (safety rule 10).
         EndSessions(entry, isDue: true);
         if (isNew && entry.Command is { } command && ConfigCommands.Knows(command.OperationCase)
@@ -81,7 +81,7 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
                 Execute(command);
         }
         EndSessions(entry, isDue: false);
-        ForgetWhatIsTooMuch();
+        CompactByLimits();
         _after.Add((Revision, Compacted));
     }
 

@@ -44,7 +44,8 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
         if (isExecuted && command!.AcquireLock?.Run is { } run && entry.Result.Outcome == Outcome.Granted)
         {
             Require(
-                run.DueUnixMs <= _world().Jobs!.LatestClockMs || _jobs.All.Any(job => job.Run is { Token: var token, IsAskedFor: true } && token == entry.Index),
+                run.DueUnixMs <= _world().Jobs!.LatestClockMs
+                    || _jobs.All.Any(job => job.Run is { Token: var token, IsAskedFor: true } && token == entry.Index),
                 () => $"entry {entry.Index} starts a run whose due time no silo's clock has reached: {command}");
         }
         if (process.Owner.IsAltered)
@@ -60,7 +61,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
             if (ticket.Watch.Jobs is not { SeenIndex: > 0 } observed || page.Error != ErrorCode.Ok || page.Jobs.Count > 0)
                 continue;
             Require(
-                JobQueries.Changes(process.Machine!.State, observed, nowUs: 0, bytesMax: 1) is null,
+                JobQueries.Changes(process.Machine!.State, observed, nowUs: 0, maxBytes: 1) is null,
                 () => $"peer {process.Peer} did not report the job changes since {observed.SeenIndex} to session {observed.SessionId}");
         }
     }

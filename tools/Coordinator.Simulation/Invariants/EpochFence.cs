@@ -20,7 +20,8 @@ internal sealed class EpochFence : Invariant
     public override void Landing(SimulatedRow before, PeerWrite write)
     {
         long newest = _epochs.GetValueOrDefault(write.Key);
-        Require(write.Epoch == newest, () => $"write {write.WriteSeq} of peer {write.Key} from activation {write.Epoch} was committed after activation {newest}");
+        Require(write.Epoch == newest,
+            () => $"write {write.WriteSeq} of peer {write.Key} from activation {write.Epoch} was committed after activation {newest}");
         long last = _writes.GetValueOrDefault(write.Key);
         Require(write.WriteSeq == last + 1 || last == 0, () => $"write {write.WriteSeq} of peer {write.Key} was committed after write {last}");
         _writes[write.Key] = write.WriteSeq;

@@ -27,27 +27,32 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
         if (isRepeat)
         {
             CommandResult first = _first[(command.SessionId, command.RequestId)];
-            Require(IsRepeatOf(first, result), () => $"entry {entry.Index} repeats request {command.RequestId} of session {command.SessionId} with the result {result}, but the first result was {first}");
+            Require(IsRepeatOf(first, result),
+                () => $"entry {entry.Index} repeats request {command.RequestId} of session {command.SessionId} with the "
+                    + $"result {result}, but the first result was {first}");
         }
         else if (result.Error == ErrorCode.Ok)
         {
             foreach (string value in ValuesOf(command, result.Outcome))
-                Require(_revisionOfValue.TryAdd(value, result.Revision), () => $"entry {entry.Index} writes a value that revision {_revisionOfValue[value]} already wrote");
+                Require(_revisionOfValue.TryAdd(value, result.Revision),
+                    () => $"entry {entry.Index} writes a value that revision {_revisionOfValue[value]} already wrote");
         }
     }
 
-    public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
         if (command.RequestId == 0 || command.OperationCase is Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession)
             return;
         // The client ignores the response to a late copy of a request that it has revoked (safety rule 30).
-        if (answer.Result.Error is ErrorCode.RequestMismatch or ErrorCode.RequestIdStale && _revoked.Contains((command.SessionId, command.RequestId)))
+        if (response.Result.Error is ErrorCode.RequestMismatch or ErrorCode.RequestIdStale && _revoked.Contains((command.SessionId, command.RequestId)))
             return;
         Require(
-            answer.Result.Error is ErrorCode.RequestIdStale or ErrorCode.MemberNotUpgraded || ledger.HasExecuted(command.SessionId, command.RequestId),
-            () => $"client {client.Number} received a response to request {command.RequestId} of session {command.SessionId}, which is not in the log: {answer.Result}");
+            response.Result.Error is ErrorCode.RequestIdStale or ErrorCode.MemberNotUpgraded || ledger.HasExecuted(command.SessionId, command.RequestId),
+            () => $"client {client.Number} received a response to request {command.RequestId} of session {command.SessionId}, "
+                + $"which is not in the log: {response.Result}");
         if (_first.TryGetValue((command.SessionId, command.RequestId), out CommandResult? first))
-            Require(first.Equals(answer.Result) || IsRepeatOf(first, answer.Result), () => $"client {client.Number} received {answer.Result}, but the log has {first}");
+            Require(first.Equals(response.Result) || IsRepeatOf(first, response.Result),
+                () => $"client {client.Number} received {response.Result}, but the log has {first}");
     }
 
     private static bool IsWrite(Command command) => command.OperationCase

@@ -63,7 +63,8 @@ internal sealed partial class HoldingLedger
                     held.IsAsked = true;
                 break;
             // The resource had no holder, so the forced release ended its lock delay.
-            case Command.OperationOneofCase.ForceRelease when result.Error == ErrorCode.Ok && !effects.HoldingsEnded.Exists(ended => ended.Reason == HoldingEndReason.Forced):
+            case Command.OperationOneofCase.ForceRelease when result.Error == ErrorCode.Ok
+                && !effects.HoldingsEnded.Exists(ended => ended.Reason == HoldingEndReason.Forced):
                 View(command.ForceRelease.Kind, command.ForceRelease.Name).KeptOutUntilUs = 0;
                 break;
             case Command.OperationOneofCase.SetSemaphoreLimit when result.Error == ErrorCode.Ok:
@@ -111,10 +112,11 @@ internal sealed partial class HoldingLedger
         ObservedClaim held = Array.Find(fitting, one => one.RequestId == request && request != 0) ?? fitting[0];
         bool isOver = held.EndHold(request, LogTimeUs);
         if (isOver != (result.Holds == 0))
-            throw new Engine.InvariantViolation("holds are counted", $"entry {_index} reports {result.Holds} remaining holds of {held}, which does not match the ledger");
+            throw new Engine.InvariantViolation("holds are counted",
+                $"entry {_index} reports {result.Holds} remaining holds of {held}, which does not match the ledger");
         if (!isOver)
             return;
-        TellWhoIsLeft(held);
+        ReportRemainingHoldsExpired(held);
         if (release.Unused)
             Release(held);
         else
@@ -125,7 +127,7 @@ internal sealed partial class HoldingLedger
     /// Reports a lock as expired after its session has released the last acquisition that was still valid. Any
     /// remaining reentrant acquisitions have passed their maximum hold time, and the client must already know that.
     /// </summary>
-    private void TellWhoIsLeft(ObservedClaim held)
+    private void ReportRemainingHoldsExpired(ObservedClaim held)
     {
         if (AreHoldTimesApart && held.View.Kind == HoldingKind.Lock)
             RanOut?.Invoke(held);
@@ -228,7 +230,7 @@ internal sealed partial class HoldingLedger
             // acquisitions of the lock.
             else if (isEntered ? held.EndHold(cancel.RequestId, LogTimeUs) : isMeant && !held.IsOwnOver && (!AreHoldsApart || EndOwn(held)))
             {
-                TellWhoIsLeft(held);
+                ReportRemainingHoldsExpired(held);
                 Release(held);
             }
         }

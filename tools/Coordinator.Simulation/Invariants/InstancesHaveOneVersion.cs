@@ -35,10 +35,12 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
                 state != "published" || release.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
                 () => $"revision {version.Revision} publishes {release.Id} without all of its changes");
         }
-        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
+        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(
+            change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
         {
             IntendedRelease? release = version.Entry is { } put ? releases.ReleaseOf(put.Value.ToStringUtf8()) : null;
-            Require(release is not { WasPublished: false }, () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
+            Require(release is not { WasPublished: false },
+                () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
         }
     }
 
@@ -46,18 +48,21 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     {
         IntendedRelease[] live = [.. LiveFor(instance, revision)];
         IntendedRelease[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
-        Require(found is not null, () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
+        Require(found is not null,
+            () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, "
+                + $"and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
         happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceHadRelease);
         if (found.Length > 1)
             happenings.Count(Happening.InstanceHadTwoReleases);
     }
 
-    public override string? Untold(World world)
+    public override string? FindMissingNotification(World world)
     {
         if (world.Clients.OfType<Releaser>().FirstOrDefault(releaser => releaser.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";
         InstanceProcess? behind = world.Clients.OfType<SettingsInstance>().Select(instance => instance.Process).FirstOrDefault(instance =>
-            instance.Settings is null || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Refused.Contains(release.Id))]));
+            instance.Settings is null
+                || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Rejected.Contains(release.Id))]));
         return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";
     }
 
@@ -74,10 +79,12 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     ];
 
     private static string Describe(InstanceProcess instance) =>
-        $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has {(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
+        $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has "
+        + $"{(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
 
     private IEnumerable<IntendedRelease> LiveFor(InstanceProcess instance, long revision) =>
-        releases.PutOut.Where(release => instance.Labels.Contains(release.First) && release.OutAt <= revision && (release.EndedAt is null || release.EndedAt > revision));
+        releases.PutOut.Where(release => instance.Labels.Contains(release.First) && release.OutAt <= revision
+            && (release.EndedAt is null || release.EndedAt > revision));
 
     private bool Has(InstanceProcess instance, long revision, IntendedRelease[] onTop) => Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
 

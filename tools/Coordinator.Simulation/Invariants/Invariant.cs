@@ -62,7 +62,7 @@ internal abstract class Invariant
     /// Called when an acquire request joins a wait queue. A request that was rejected as a deadlock is treated as
     /// queued for the duration of this call.
     /// </summary>
-    public virtual void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock)
+    public virtual void Waits(long index, ObservedClaim claim, bool rejectedAsDeadlock)
     {
     }
 
@@ -91,7 +91,7 @@ internal abstract class Invariant
     {
     }
 
-    public virtual void SessionAnswered(SessionBelief session, long sentUs)
+    public virtual void SessionCompleted(SessionBelief session, long sentUs)
     {
     }
 
@@ -128,17 +128,17 @@ internal abstract class Invariant
     {
     }
 
-    public virtual void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public virtual void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
     }
 
-    public virtual void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public virtual void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
     }
 
     /// <summary>Called when a client receives a batch of watch events.</summary>
     /// <param name="floorRevision">The highest revision that any client had seen when the batch was requested.</param>
-    public virtual void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
+    public virtual void WatchCompleted(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
     }
 
@@ -151,12 +151,12 @@ internal abstract class Invariant
     }
 
     /// <summary>Called when the application takes an event from a watch of the client library.</summary>
-    public virtual void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
+    public virtual void ConfigReported(ConfigWatch watch, StreamItem.Revision item)
     {
     }
 
-    /// <inheritdoc cref="ConfigTold"/>
-    public virtual void LeaderTold(ElectionWatch watch, ElectionState state)
+    /// <inheritdoc cref="ConfigReported"/>
+    public virtual void LeaderReported(ElectionWatch watch, ElectionState state)
     {
     }
 
@@ -193,12 +193,14 @@ internal abstract class Invariant
     /// <returns>
     /// A description of a notification that is still outstanding, or <see langword="null"/> if there is none.
     /// </returns>
-    public virtual string? Untold(World world) => null;
+    public virtual string? FindMissingNotification(World world) => null;
 
-    /// <summary>Fails if <see cref="Untold"/> still reports an outstanding notification after the time limit.</summary>
-    public void RequireTold(World world)
+    /// <summary>
+    /// Fails if <see cref="FindMissingNotification"/> still reports an outstanding notification after the time limit.
+    /// </summary>
+    public void RequireNotified(World world)
     {
-        string? untold = Untold(world);
+        string? untold = FindMissingNotification(world);
         Require(untold is null, () => untold!);
     }
 

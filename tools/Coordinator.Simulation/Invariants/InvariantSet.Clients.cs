@@ -11,10 +11,10 @@ namespace Coordinator.Simulation.Invariants;
 
 internal sealed partial class InvariantSet
 {
-    public void SessionAnswered(SessionBelief session, long sentUs)
+    public void SessionCompleted(SessionBelief session, long sentUs)
     {
         foreach (Invariant invariant in _all)
-            invariant.SessionAnswered(session, sentUs);
+            invariant.SessionCompleted(session, sentUs);
     }
 
     public void CommandSent(SimulatedClient client, Command command)
@@ -35,7 +35,7 @@ internal sealed partial class InvariantSet
             invariant.CommandNeverExecuted(command);
     }
 
-    public void CommandSuperseded(LibraryClient client, Command command) => Tell(invariant => invariant.CommandSuperseded(client, command));
+    public void CommandSuperseded(LibraryClient client, Command command) => Report(invariant => invariant.CommandSuperseded(client, command));
 
     public void SessionGone(long session)
     {
@@ -49,35 +49,36 @@ internal sealed partial class InvariantSet
             invariant.ClientWoke(client);
     }
 
-    public void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
-        _trace.Add($"client {client.Number}: {command.OperationCase} {command.RequestId} completed at {answer.Position.Index}: {answer.Result}");
+        _trace.Add($"client {client.Number}: {command.OperationCase} {command.RequestId} completed at {response.Position.Index}: {response.Result}");
         foreach (Invariant invariant in _all)
-            invariant.CommandAnswered(client, command, answer);
-        KnownRevision = Math.Max(KnownRevision, answer.Result.Revision);
-        KnownIndex = Math.Max(KnownIndex, answer.Position.Index);
+            invariant.CommandCompleted(client, command, response);
+        KnownRevision = Math.Max(KnownRevision, response.Result.Revision);
+        KnownIndex = Math.Max(KnownIndex, response.Position.Index);
     }
 
-    public void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
-        _trace.Add($"client {client.Number}: {query.QueryCase} completed at {answer.Position.Index}");
+        _trace.Add($"client {client.Number}: {query.QueryCase} completed at {response.Position.Index}");
         foreach (Invariant invariant in _all)
-            invariant.ReadAnswered(client, query, floorIndex, answer);
+            invariant.ReadCompleted(client, query, floorIndex, response);
         // Every later linearizable read must see at least what this one saw.
         if (!query.Serializable)
-            KnownIndex = Math.Max(KnownIndex, answer.Position.Index);
+            KnownIndex = Math.Max(KnownIndex, response.Position.Index);
     }
 
-    public void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
+    public void WatchCompleted(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
-        _trace.Add($"client {client.Number}: watch from {watch.Config.FromRevision} receives {page.Events.Count} changes up to {page.NextRevision} {page.Error}");
+        _trace.Add($"client {client.Number}: watch from {watch.Config.FromRevision} receives {page.Events.Count} "
+            + $"changes up to {page.NextRevision} {page.Error}");
         foreach (Invariant invariant in _all)
-            invariant.WatchAnswered(client, watch, floorRevision, page);
+            invariant.WatchCompleted(client, watch, floorRevision, page);
     }
 
     public void Believes(string name, SimulatedClient client, long token) => _beliefs.Begin(name, client, token);
 
-    public void BelievesStill(string name, SimulatedClient client, long token) => _beliefs.Continue(name, client, token);
+    public void StillBelieves(string name, SimulatedClient client, long token) => _beliefs.Continue(name, client, token);
 
     public void StoppedBelieving(string name, SimulatedClient client) => _beliefs.End(name, client);
 
@@ -91,7 +92,8 @@ internal sealed partial class InvariantSet
         long stored = process.Owner.Database.Find(process.Owner.Key)?.Epoch ?? 0;
         bool isOutdated = machine.Detail == FeatureLevels.Unsupported(FeatureLevels.Known, process.ProgramLevel);
         if (isQuarantine ? !process.Owner.IsLost : stored <= process.Epoch && !process.Owner.IsLost && !isOutdated)
-            throw new InvariantViolation("no false alarm", $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) went out of service without a cause: {machine.Detail}");
+            throw new InvariantViolation("no false alarm",
+                $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) went out of service without a cause: {machine.Detail}");
         if (isQuarantine && process.Owner.IsOld)
         {
             bool byFile = machine.Detail!.Contains(StorageWitness.Title, StringComparison.Ordinal);
@@ -113,12 +115,12 @@ internal sealed partial class InvariantSet
         process.Owner.Remove(process);
     }
 
-    public static void NotActivated(PeerProcess process, ActivationAnswer answer)
+    public static void NotActivated(PeerProcess process, ActivationResponse response)
     {
         // An activation is allowed to fail if another activation took over at the same time. Any other failure, such as
         // a missing row, is allowed only if the peer has lost its storage.
-        if (answer is not ActivationAnswer.Superseded && !process.Owner.IsLost)
-            throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {answer}");
+        if (response is not ActivationResponse.Superseded && !process.Owner.IsLost)
+            throw new InvariantViolation("no false alarm", $"peer {process.Peer} cannot be activated: {response}");
         process.Owner.Crash(process);
     }
 }

@@ -8,43 +8,43 @@ namespace Coordinator.Simulation.Invariants;
 
 internal sealed partial class InvariantSet
 {
-    public void WatchBegan(ConfigWatch watch, long nextRevision) => Tell(invariant => invariant.WatchBegan(watch, nextRevision));
+    public void WatchBegan(ConfigWatch watch, long nextRevision) => Report(invariant => invariant.WatchBegan(watch, nextRevision));
 
-    public void ConfigTold(ConfigWatch watch, StreamItem.Revision item)
+    public void ConfigReported(ConfigWatch watch, StreamItem.Revision item)
     {
         _trace.Add($"client {watch.Client.Number}: receives {item.Events.Count} changes of {watch.Config.Key} up to {item.Number}");
-        Tell(invariant => invariant.ConfigTold(watch, item));
+        Report(invariant => invariant.ConfigReported(watch, item));
     }
 
-    public void LeaderTold(ElectionWatch watch, ElectionState state)
+    public void LeaderReported(ElectionWatch watch, ElectionState state)
     {
         _trace.Add($"client {watch.Client.Number}: observes {state} for {watch.Election}");
-        Tell(invariant => invariant.LeaderTold(watch, state));
+        Report(invariant => invariant.LeaderReported(watch, state));
     }
 
     public void StreamEnded(LibraryWatch watch, Completion.StreamEnded ended)
     {
         _trace.Add($"client {watch.Client.Number}: a watch has ended: {ended}");
-        Tell(invariant => invariant.StreamEnded(watch, ended));
+        Report(invariant => invariant.StreamEnded(watch, ended));
     }
 
-    public void HoldingTaken(LibraryClient client, Holding holding) => Tell(invariant => invariant.HoldingTaken(client, holding));
+    public void HoldingTaken(LibraryClient client, Holding holding) => Report(invariant => invariant.HoldingTaken(client, holding));
 
     public void HoldingLost(LibraryClient client, Holding holding)
     {
         _trace.Add($"client {client.Number}: is notified that {holding.Name} with token {holding.Token} is lost");
-        Tell(invariant => invariant.HoldingLost(client, holding));
+        Report(invariant => invariant.HoldingLost(client, holding));
     }
 
     public void ReleaseAsked(LibraryClient client, Holding holding)
     {
         _trace.Add($"client {client.Number}: is asked to release {holding.Name} with token {holding.Token}");
-        Tell(invariant => invariant.ReleaseAsked(client, holding));
+        Report(invariant => invariant.ReleaseAsked(client, holding));
     }
 
-    public void SettingsTaken(InstanceProcess instance, long revision) => Tell(invariant => invariant.SettingsTaken(instance, revision));
+    public void SettingsTaken(InstanceProcess instance, long revision) => Report(invariant => invariant.SettingsTaken(instance, revision));
 
-    public bool HasToldAll(World world) => Array.TrueForAll(_all, invariant => invariant.Untold(world) is null);
+    public bool HasNotifiedAll(World world) => Array.TrueForAll(_all, invariant => invariant.FindMissingNotification(world) is null);
 
-    public void RequireTold(World world) => Tell(invariant => invariant.RequireTold(world));
+    public void RequireNotified(World world) => Report(invariant => invariant.RequireNotified(world));
 }

@@ -43,15 +43,15 @@ internal sealed partial class InvariantSet
             Granting = claim =>
             {
                 _branches.Granting(claim);
-                Tell(invariant => invariant.Granting(Index, claim));
+                Report(invariant => invariant.Granting(Index, claim));
             },
-            Waits = (claim, refused) => Tell(invariant => invariant.Waits(Index, claim, refused)),
-            Ended = claim => Tell(invariant => invariant.ClaimEnded(claim)),
-            RanOut = claim => Tell(invariant => invariant.RanOut(Index, claim)),
+            Waits = (claim, rejected) => Report(invariant => invariant.Waits(Index, claim, rejected)),
+            Ended = claim => Report(invariant => invariant.ClaimEnded(claim)),
+            RanOut = claim => Report(invariant => invariant.RanOut(Index, claim)),
         };
         Config = new ConfigLedger(scenario.State, scenario.BaseIndex)
         {
-            Executing = () => Tell(invariant => invariant.Configuring(_committing!)),
+            Executing = () => Report(invariant => invariant.Configuring(_committing!)),
         };
         _configBranches = new ConfigBranchCounter(Config, happenings);
         var histories = new LinearizableHistories(scenario, events, happenings);
@@ -63,14 +63,15 @@ internal sealed partial class InvariantSet
             new TokensIncrease(), new FifoGrants(Ledger), new NoGrantToEndedSession(Ledger), new NoEarlyExpiry(scenario, events),
             new LogTimeBehindRealTime(scenario, events), new ExactlyOnce(Ledger), new NoLeakedHolding(Ledger),
             new LockDelays(Ledger), new HoldingsEndInTime(Ledger), new NoDeadlock(Ledger),
-            new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(), new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
+            new ClientDeadlineFirst(events), new HolderDeadlineFirst(world), new WritersAreAlone(),
+            new GivingBackPasses(Ledger), new MembershipChanges(membership, happenings), new SnapshotsAgree(), histories,
             new GivenUpIsNotAppliedLate(Ledger), new WritersStayExclusive(Ledger, world), new ReentriesDoNotWait(),
             new MonotonicReads(), new WatchersSeeEachRevisionOnce(Config, happenings),
-            new StreamsTellEachRevisionOnce(Config, happenings), new ObservedElectionsGoForward(Ledger, happenings), new HoldersAreTold(Ledger),
+            new StreamsReportEachRevisionOnce(Config, happenings), new ObservedElectionsGoForward(Ledger, happenings), new HoldersAreNotified(Ledger),
             new TransactionsAreWhole(Config), new ConditionsDecide(Config), new BoundKeysEndWithSession(), new RollBackRestores(Config),
             new ReadsAtRevision(Config, happenings), new CompactionAgrees(Log, Config), new RevisionsRiseByOne(Log, Config),
             new StoreFollowsLog(Config),
-            new LevelSupportedByAll(world), new LevelConfirmed(world), new DivergenceIsFound(), new OldStorageIsSilent(),
+            new LevelSupportedByAll(world), new LevelConfirmed(world), new DivergenceIsFound(), new OldStorageSendsNothing(),
             new QuiescedPeersHaveNothingPending(world), new RightsAreKept(Rights, Ledger, happenings),
             new QuotasAreKept(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
             new InstancesHaveOneVersion(Releases, Config, happenings),
@@ -126,9 +127,10 @@ internal sealed partial class InvariantSet
     /// Fails the simulation because the database rejected a write as malformed. The current activation knows the
     /// contents of its row, so such a write is a bug in the replica.
     /// </summary>
-    public static void Refusing(SimulatedRow row, PeerWrite write) => throw new InvariantViolation(
+    public static void Rejecting(SimulatedRow row, PeerWrite write) => throw new InvariantViolation(
         "well-formed writes",
-        $"write {write.WriteSeq} of peer {write.Key} was rejected because of its contents: {write.HardState}, {write.Entries.Count} entries, compaction through {write.CompactThrough}; the row has {row.HardState} and entries up to {row.LastIndex}");
+        $"write {write.WriteSeq} of peer {write.Key} was rejected because of its contents: {write.HardState}, {write.Entries.Count} entries, "
+        + $"compaction through {write.CompactThrough}; the row has {row.HardState} and entries up to {row.LastIndex}");
 
     public void Sending(PeerProcess process, Envelope envelope)
     {
@@ -163,10 +165,10 @@ internal sealed partial class InvariantSet
 
     private long Index => _committing!.Index;
 
-    private void Tell(Action<Invariant> tell)
+    private void Report(Action<Invariant> report)
     {
         foreach (Invariant invariant in _all)
-            tell(invariant);
+            report(invariant);
     }
 
     private void Commit(PeerProcess process, in Entry entry, in ApplyResult result, ApplyEffects effects)
@@ -188,7 +190,8 @@ internal sealed partial class InvariantSet
         if (committed.Membership is { } now)
             (EarlierMembership, Membership, MembershipIndex) = (Membership, now, entry.Index);
         _committing = committed;
-        _trace.Add($"peer {process.Peer}.{process.Epoch}: first to apply {entry.Index}/{entry.Term} at {entry.Stamp}: {committed.Command?.OperationCase} {committed.Command?.SessionId}.{committed.Command?.RequestId} {result.Result}");
+        _trace.Add($"peer {process.Peer}.{process.Epoch}: first to apply {entry.Index}/{entry.Term} at {entry.Stamp}: "
+            + $"{committed.Command?.OperationCase} {committed.Command?.SessionId}.{committed.Command?.RequestId} {result.Result}");
         Rights.Follow(committed);
         _branches.Committed(committed, Ledger);
         _branches.Ended(effects.HoldingsEnded);

@@ -22,7 +22,8 @@ internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
             foreach (PeerId id in list)
             {
                 int run = world().PeerOf(id)!.HighestLevelRun;
-                Require(run >= raise.Level, () => $"entry {entry.Index} raises the level to {raise.Level}, but peer {id} has never supported more than level {run}");
+                Require(run >= raise.Level,
+                    () => $"entry {entry.Index} raises the level to {raise.Level}, but peer {id} has never supported more than level {run}");
             }
         }
     }

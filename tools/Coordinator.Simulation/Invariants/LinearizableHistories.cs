@@ -20,7 +20,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
     /// The maximum number of search steps that the linearizability checker can take for one key. It is far above the
     /// usual need, because a search that runs out of steps counts as a violation.
     /// </summary>
-    private const long StepsMax = 10_000_000;
+    private const long MaxSteps = 10_000_000;
 
     private readonly ConfigHistory _config = new(events);
     private readonly LockHistory _locks = new(events);
@@ -40,27 +40,27 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
         _locks.Sent(client.Number, query);
     }
 
-    public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
-        _config.Answered(command, answer.Result);
-        _locks.Answered(command, answer.Result);
+        _config.Responded(command, response.Result);
+        _locks.Responded(command, response.Result);
     }
 
     public override void CommandNeverExecuted(Command command) => _config.NeverExecuted(command);
 
-    public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
-        _config.Answered(query, answer);
-        _locks.Answered(query, answer);
+        _config.Responded(query, response);
+        _locks.Responded(query, response);
     }
 
     /// <summary>
     /// Records the earliest time at which a session is allowed to expire. This is one TTL after its last acknowledged
     /// keep-alive was sent, adjusted for clock drift (safety rule 11).
     /// </summary>
-    public override void SessionAnswered(SessionBelief session, long sentUs)
+    public override void SessionCompleted(SessionBelief session, long sentUs)
     {
-        long earliestUs = sentUs + (long)(session.TtlUs / (1 + scenario.DriftMax)) - 1;
+        long earliestUs = sentUs + (long)(session.TtlUs / (1 + scenario.MaxDrift)) - 1;
         if (_earliestEndUs.TryAdd(session.Id, earliestUs))
             AwaitEnd(session.Id);
         else
@@ -88,7 +88,7 @@ internal sealed class LinearizableHistories(Scenario scenario, EventQueue events
         where TInput : class
         where TOutput : class
     {
-        CheckResult result = LinearizabilityChecker.Check(model, history, StepsMax);
+        CheckResult result = LinearizabilityChecker.Check(model, history, MaxSteps);
         happenings.Count(Happening.HistoryChecked, result.Partitions.Count);
         happenings.Count(Happening.HistoryOperationChecked, result.Partitions.Sum(partition => partition.Operations));
         if (result.Verdict == Verdict.Undecided)

@@ -12,43 +12,44 @@ internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, 
 {
     protected override string Name => "linearizable reads";
 
-    public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
-        long index = answer.Position.Index;
+        long index = response.Position.Index;
         Require(
             index >= floorIndex,
             () => $"client {client.Number} read at index {index}, but index {floorIndex} had completed before the read started");
         Require(index <= log.LastIndex, () => $"client {client.Number} read at index {index}, but the history ends at {log.LastIndex}");
         if (query.GetConfig is { Revision: 0 } get)
-            CheckEntries(client, [config.AtIndex(get.Key, index)?.Entry], index, answer);
+            CheckEntries(client, [config.AtIndex(get.Key, index)?.Entry], index, response);
         else if (query.ListConfig is { Revision: 0 } list)
-            CheckList(client, list, index, answer);
+            CheckList(client, list, index, response);
         else if (query.QueryCase == Query.QueryOneofCase.GetLock)
-            CheckHolders(client, query.GetLock, index, answer);
+            CheckHolders(client, query.GetLock, index, response);
     }
 
-    private void CheckList(SimulatedClient client, ListConfig list, long index, QueryAnswer answer)
+    private void CheckList(SimulatedClient client, ListConfig list, long index, QueryAnswer response)
     {
         ConfigEntry?[] entries = [.. config.AllKeys(list.Prefix).Select(key => config.AtIndex(key, index)?.Entry)];
         int count = entries.Count(entry => entry is not null);
         if (list.CountOnly)
-            Require(answer.Count == count, () => $"client {client.Number} counted {answer.Count} keys under {list.Prefix} at {index}, but expected {count}");
+            Require(response.Count == count,
+                () => $"client {client.Number} counted {response.Count} keys under {list.Prefix} at {index}, but expected {count}");
         else
-            CheckEntries(client, entries, index, answer);
+            CheckEntries(client, entries, index, response);
     }
 
-    private void CheckEntries(SimulatedClient client, IEnumerable<ConfigEntry?> entries, long index, QueryAnswer answer)
+    private void CheckEntries(SimulatedClient client, IEnumerable<ConfigEntry?> entries, long index, QueryAnswer response)
     {
         ConfigEntry[] expected = [.. entries.OfType<ConfigEntry>()];
         Require(
-            answer.Entries.SequenceEqual(expected),
-            () => $"client {client.Number} read {string.Join(' ', answer.Entries)} at {index}, but expected {string.Join(' ', expected.AsEnumerable())}");
+            response.Entries.SequenceEqual(expected),
+            () => $"client {client.Number} read {string.Join(' ', response.Entries)} at {index}, but expected {string.Join(' ', expected.AsEnumerable())}");
     }
 
-    private void CheckHolders(SimulatedClient client, GetLock query, long index, QueryAnswer answer)
+    private void CheckHolders(SimulatedClient client, GetLock query, long index, QueryAnswer response)
     {
         string tokens = string.Join(' ', ledger.View(query.Kind, query.Name).TokensAt(index));
-        string read = answer.Locks.Count > 0 ? string.Join(' ', answer.Locks[0].Holders.Select(holder => holder.Token)) : "";
+        string read = response.Locks.Count > 0 ? string.Join(' ', response.Locks[0].Holders.Select(holder => holder.Token)) : "";
         Require(tokens == read, () => $"client {client.Number} read {query} at {index} as held with tokens {read}, but expected {tokens}");
     }
 }

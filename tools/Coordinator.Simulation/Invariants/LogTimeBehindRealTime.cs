@@ -38,8 +38,9 @@ internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events
             return;
         if (_stampedAtUs != 0)
         {
-            double mostUs = _stampUs + ((atUs - _stampedAtUs) * (1 + scenario.DriftMax)) + 2;
-            Require(raw.Stamp <= mostUs, () => $"entry {raw.Index} has the timestamp {raw.Stamp}, but the timestamp {_stampUs} was proposed only {atUs - _stampedAtUs} µs earlier");
+            double mostUs = _stampUs + ((atUs - _stampedAtUs) * (1 + scenario.MaxDrift)) + 2;
+            Require(raw.Stamp <= mostUs,
+                () => $"entry {raw.Index} has the timestamp {raw.Stamp}, but the timestamp {_stampUs} was proposed only {atUs - _stampedAtUs} µs earlier");
         }
         (_stampUs, _stampedAtUs) = (raw.Stamp, atUs);
     }

@@ -8,8 +8,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that the quorums of successive memberships overlap, because they differ by one voter or use a joint
-/// configuration (Raft §6). It also checks that a peer ID is never reused (safety rule 1) and that Raft's configuration equals
-/// the replicated membership.
+/// configuration (Raft §6). It also checks that a peer ID is never reused (safety rule 1) and that Raft's configuration
+/// equals the replicated membership.
 /// </summary>
 internal sealed class MembershipChanges(GroupMembership first, Happenings happenings) : Invariant
 {
@@ -49,9 +49,11 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
         if (machine.Service != ServiceState.Running || machine.IsInstalling)
             return;
         ConfState raft = machine.Raft.Configuration.ToConfState();
-        Require(raft.Equals(machine.State.Membership.ConfState), () => $"peer {process.Peer}: Raft has {Say(raft)}, but the state has {Say(machine.State.Membership.ConfState)}");
+        Require(raft.Equals(machine.State.Membership.ConfState),
+            () => $"peer {process.Peer}: Raft has {Say(raft)}, but the state has {Say(machine.State.Membership.ConfState)}");
     }
 
     private static string Say(ConfState state) =>
-        $"({string.Join(' ', state.Voters)})&({string.Join(' ', state.VotersOutgoing)}) learners ({string.Join(' ', state.Learners)}) next ({string.Join(' ', state.LearnersNext)})";
+        $"({string.Join(' ', state.Voters)})&({string.Join(' ', state.VotersOutgoing)}) learners ({string.Join(' ', state.Learners)}) "
+        + $"next ({string.Join(' ', state.LearnersNext)})";
 }

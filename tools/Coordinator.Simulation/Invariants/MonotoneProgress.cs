@@ -38,7 +38,8 @@ internal sealed class MonotoneProgress : Invariant
             Require(now.AppliedIndex >= before.Applied, () => $"peer {process.Peer}: the applied index decreases from {before.Applied} to {now.AppliedIndex}");
             bool isSame = before.Epoch == now.Epoch;
             Require(!isSame || now.Term >= before.Term, () => $"peer {process.Peer}: the term decreases from {before.Term} to {now.Term}");
-            Require(!isSame || now.CommitIndex >= before.Commit, () => $"peer {process.Peer}: the commit index decreases from {before.Commit} to {now.CommitIndex}");
+            Require(!isSame || now.CommitIndex >= before.Commit,
+                () => $"peer {process.Peer}: the commit index decreases from {before.Commit} to {now.CommitIndex}");
         }
         _seen[process] = now;
     }

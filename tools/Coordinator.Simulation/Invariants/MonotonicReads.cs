@@ -11,9 +11,11 @@ internal sealed class MonotonicReads : Invariant
 {
     protected override string Name => "monotonic reads";
 
-    public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
-        Require(answer.Error != ErrorCode.RolledBack, () => $"client {client.Number} received an error that the group was rolled back to before {query.SeenIndex}");
-        Require(answer.Position.Index >= query.SeenIndex, () => $"client {client.Number} read at index {answer.Position.Index}, but had already seen {query.SeenIndex}");
+        Require(response.Error != ErrorCode.RolledBack,
+            () => $"client {client.Number} received an error that the group was rolled back to before {query.SeenIndex}");
+        Require(response.Position.Index >= query.SeenIndex,
+            () => $"client {client.Number} read at index {response.Position.Index}, but had already seen {query.SeenIndex}");
     }
 }

@@ -8,12 +8,12 @@ internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
 {
     protected override string Name => "no deadlock";
 
-    public override void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock)
+    public override void Waits(long index, ObservedClaim claim, bool rejectedAsDeadlock)
     {
         bool isDeadlock = ReachesItself(claim.SessionId);
         Require(
-            isDeadlock == refusedAsDeadlock,
-            () => $"entry {index}: {claim} {(refusedAsDeadlock ? "is rejected as a deadlock but closes no cycle" : "closes a cycle")}");
+            isDeadlock == rejectedAsDeadlock,
+            () => $"entry {index}: {claim} {(rejectedAsDeadlock ? "is rejected as a deadlock but closes no cycle" : "closes a cycle")}");
     }
 
     private bool ReachesItself(long self)

@@ -11,26 +11,27 @@ namespace Coordinator.Simulation.Invariants;
 /// </summary>
 internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Invariant
 {
-    private readonly Dictionary<long, (long SentUs, long TtlUs)> _answered = [];
+    private readonly Dictionary<long, (long SentUs, long TtlUs)> _responded = [];
 
     protected override string Name => "no early expiry";
 
-    public override void SessionAnswered(SessionBelief session, long sentUs)
+    public override void SessionCompleted(SessionBelief session, long sentUs)
     {
-        if (!_answered.TryGetValue(session.Id, out (long SentUs, long TtlUs) last) || last.SentUs < sentUs)
-            _answered[session.Id] = (sentUs, session.TtlUs);
+        if (!_responded.TryGetValue(session.Id, out (long SentUs, long TtlUs) last) || last.SentUs < sentUs)
+            _responded[session.Id] = (sentUs, session.TtlUs);
     }
 
     public override void Committed(PeerProcess process, CommittedEntry entry)
     {
         foreach (EndedSession ended in entry.SessionsEnded)
         {
-            if (ended.Reason != SessionEndReason.Expired || !_answered.TryGetValue(ended.SessionId, out (long SentUs, long TtlUs) last))
+            if (ended.Reason != SessionEndReason.Expired || !_responded.TryGetValue(ended.SessionId, out (long SentUs, long TtlUs) last))
                 continue;
             // Allow for a leader's clock running fast by the maximum drift.
-            double least = last.TtlUs / (1 + scenario.DriftMax);
+            double least = last.TtlUs / (1 + scenario.MaxDrift);
             long passedUs = events.NowUs - last.SentUs;
-            Require(passedUs + 1 >= least, () => $"session {ended.SessionId} expired at entry {entry.Index}, only {passedUs} µs after a keep-alive was sent; its TTL is {last.TtlUs} µs");
+            Require(passedUs + 1 >= least,
+                () => $"session {ended.SessionId} expired at entry {entry.Index}, only {passedUs} µs after a keep-alive was sent; its TTL is {last.TtlUs} µs");
         }
     }
 }

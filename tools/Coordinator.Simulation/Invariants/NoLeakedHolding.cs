@@ -24,12 +24,12 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
     public override void Granting(long index, ObservedClaim claim) => Require(
         !_ended.Contains((claim.SessionId, claim.RequestId)), () => $"entry {index} grants {claim}, which had already ended");
 
-    public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
         long ended = command.OperationCase switch
         {
-            Command.OperationOneofCase.AcquireLock when answer.Result.Outcome is Outcome.NotAcquired or Outcome.Cancelled => command.RequestId,
-            Command.OperationOneofCase.CancelWait when answer.Result.Outcome is Outcome.Cancelled => command.CancelWait.RequestId,
+            Command.OperationOneofCase.AcquireLock when response.Result.Outcome is Outcome.NotAcquired or Outcome.Cancelled => command.RequestId,
+            Command.OperationOneofCase.CancelWait when response.Result.Outcome is Outcome.Cancelled => command.CancelWait.RequestId,
             _ => 0,
         };
         if (ended == 0)
@@ -49,7 +49,8 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
-                Require(machine.State.SessionCount == 0, () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
+                Require(machine.State.SessionCount == 0,
+                    () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
         }
     }
 }

@@ -28,25 +28,29 @@ internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happeni
             if (ticket.Watch.Election is not { } observed || page.Error != ErrorCode.Ok || page.Election is not null)
                 continue;
             ElectionState now = _ledger.At(observed.Name, page.Position.Index);
-            Require(now.Equals(observed.Seen), () => $"peer {process.Peer} did not report that {observed.Name} changed from {observed.Seen} to {now} by index {page.Position.Index}");
+            Require(now.Equals(observed.Seen),
+                () => $"peer {process.Peer} did not report that {observed.Name} changed from {observed.Seen} to {now} by index {page.Position.Index}");
         }
     }
 
-    public override void LeaderTold(ElectionWatch watch, ElectionState state)
+    public override void LeaderReported(ElectionWatch watch, ElectionState state)
     {
         long? index = _ledger.FirstSince(watch.Election, watch.SeenIndex, state);
         Require(
             index is not null,
-            () => $"client {watch.Client.Number} observed {state} for {watch.Election} after {watch.Told} at {watch.SeenIndex}; the current state is {_ledger.Now(watch.Election)}");
+            () => $"client {watch.Client.Number} observed {state} for {watch.Election} after {watch.Reported} at {watch.SeenIndex}; "
+                + $"the current state is {_ledger.Now(watch.Election)}");
         watch.SeenIndex = index!.Value;
-        watch.Told = state;
+        watch.Reported = state;
         happenings.Count(Happening.LeaderObserved);
     }
 
-    public override string? Untold(World world)
+    public override string? FindMissingNotification(World world)
     {
         ElectionWatch? behind = world.Clients.OfType<LibraryClient>().SelectMany(client => client.Watches).OfType<ElectionWatch>()
-            .FirstOrDefault(watch => !_ledger.Now(watch.Election).Equals(watch.Told));
-        return behind is null ? null : $"client {behind.Client.Number} last observed {behind.Told} for {behind.Election}, but the current state is {_ledger.Now(behind.Election)}";
+            .FirstOrDefault(watch => !_ledger.Now(watch.Election).Equals(watch.Reported));
+        return behind is null
+            ? null
+            : $"client {behind.Client.Number} last observed {behind.Reported} for {behind.Election}, but the current state is {_ledger.Now(behind.Election)}";
     }
 }

@@ -11,7 +11,7 @@ internal sealed class OneMayUpgrade : Invariant
     public override void Granting(long index, ObservedClaim claim) => Require(
         !claim.IsUpgradeable || Rival(claim) is null, () => $"entry {index} grants the upgradeable {claim}, which conflicts with {Rival(claim)}");
 
-    public override void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock) => Require(
+    public override void Waits(long index, ObservedClaim claim, bool rejectedAsDeadlock) => Require(
         !claim.IsUpgrade || Rival(claim) is null, () => $"entry {index} queues the upgrade {claim}, which conflicts with {Rival(claim)}");
 
     private static ObservedClaim? Rival(ObservedClaim claim) => claim.View.Holders.Concat(claim.View.Waiting).FirstOrDefault(

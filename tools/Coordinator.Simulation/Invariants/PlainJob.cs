@@ -50,4 +50,5 @@ internal sealed class PlainJob(string name)
 /// <param name="Token">The fencing token of the run's lock, or 0 if the run has not started.</param>
 /// <param name="NotBeforeUs">The earliest start, in log time.</param>
 /// <param name="Losses">The number of consecutive attempts that ended without a result.</param>
-internal sealed record PlainRun(long DueMs, int Attempt, bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0);
+internal sealed record PlainRun(long DueMs, int Attempt,
+    bool IsAskedFor, bool IsAgainIfLost = false, long Token = 0, long SessionId = 0, long NotBeforeUs = 0, int Losses = 0);

@@ -89,7 +89,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     {
         if (!_jobs.TryGetValue(put.Name, out PlainJob? job))
             _jobs.Add(put.Name, job = new PlainJob(put.Name) { SkippedToMs = BeginningAt(put.AsOfUnixMs, put.FirstDueUnixMs) });
-        GoByClock(job, put.AsOfUnixMs, put.FirstDueUnixMs);
+        AlignWithClock(job, put.AsOfUnixMs, put.FirstDueUnixMs);
         if (!put.Once)
             job.Followers[session] = put.Schedule;
         if (job.Schedules.Count > 0 && job.Schedules[^1].Text == put.Schedule)
@@ -109,7 +109,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     {
         if (!_jobs.TryGetValue(change.Name, out PlainJob? job))
             return ErrorCode.JobNotFound;
-        GoByClock(job, change.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, change.AsOfUnixMs, dueMs: 0);
         if (change.Change == JobChange.Remove && (job.Followers.Count > 0 || job.Run is not null))
             return ErrorCode.JobInUse;
         if (change.Change == JobChange.Remove)
@@ -139,7 +139,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
             return ErrorCode.JobNotFound;
         if (job.Run is { } own && own.SessionId == command.SessionId && own.DueMs == start.DueUnixMs)
             return ErrorCode.LockAlreadyHeld;
-        GoByClock(job, start.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, start.AsOfUnixMs, dueMs: 0);
         PlainRun? waiting = job.Waiting is { } one && one.DueMs == start.DueUnixMs ? one : null;
         ErrorCode expected = job.IsPaused && waiting is not { IsAskedFor: true } ? ErrorCode.JobPaused
             : start.ScheduleVersion != job.Schedules[^1].Version ? ErrorCode.ScheduleReplaced
@@ -161,12 +161,12 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
         if (job.Waiting?.DueMs <= start.DueUnixMs)
             job.Waiting = null;
         job.Started.Add(start.DueUnixMs);
-        GoByClock(job, start.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, start.AsOfUnixMs, dueMs: 0);
         // An attempt must never start twice, regardless of the clocks.
         return job.Runs.Add((job.Run.DueMs, job.Run.Attempt)) ? expected : ErrorCode.RunAlreadyStarted;
     }
 
-    private static void GoByClock(PlainJob job, long unixMs, long dueMs)
+    private static void AlignWithClock(PlainJob job, long unixMs, long dueMs)
     {
         if (job.SkippedToMs > unixMs + ClocksApartMs)
             job.SkippedToMs = BeginningAt(unixMs, dueMs);

@@ -39,6 +39,7 @@ internal sealed class QuiescedPeersHaveNothingPending(Func<World> world) : Invar
         bool isCompacted = row.Pointer.Index > raft.LastIndex;
         Require(
             isCompacted || (row.TermAt(raft.LastIndex) == raft.LastTerm && row.HardState.Commit >= raft.CommitIndex),
-            () => $"leader {leader.Peer}.{leader.Epoch} is quiesced at index {raft.LastIndex}, but peer {row.Key.Peer} has stored {row.LastIndex}, {row.HardState}");
+            () => $"leader {leader.Peer}.{leader.Epoch} is quiesced at index {raft.LastIndex}, "
+                + $"but peer {row.Key.Peer} has stored {row.LastIndex}, {row.HardState}");
     }
 }

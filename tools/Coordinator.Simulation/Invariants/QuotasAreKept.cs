@@ -59,7 +59,7 @@ internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings,
         if (entry.Result.Error == ErrorCode.QuotaExceeded)
         {
             happenings.Count(Happening.QuotaExceeded);
-            CheckRefusal(entry, policy, who, entry.Result.Quota);
+            CheckRejection(entry, policy, who, entry.Result.Quota);
             return;
         }
         foreach ((var what, long now) in Count(policy))
@@ -73,7 +73,7 @@ internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings,
         }
     }
 
-    private void CheckRefusal(CommittedEntry entry, AccessPolicy policy, Identity who, ExceededQuota quota)
+    private void CheckRejection(CommittedEntry entry, AccessPolicy policy, Identity who, ExceededQuota quota)
     {
         string? prefix = quota.HasPrefix ? quota.Prefix : null;
         long? limit = prefix is null ? PlainQuotas.LimitOf(policy, who, quota.Kind) : PlainQuotas.LimitOf(policy, prefix, quota.Kind);

@@ -14,33 +14,35 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
 {
     protected override string Name => "reads at a revision";
 
-    public override void ReadAnswered(SimulatedClient client, Query query, long floorIndex, QueryAnswer answer)
+    public override void ReadCompleted(SimulatedClient client, Query query, long floorIndex, QueryAnswer response)
     {
         long revision = query.GetConfig?.Revision ?? query.ListConfig?.Revision ?? 0;
         if (revision == 0)
             return;
-        string asked = $"client {client.Number} reads {query} at {answer.Position.Index}";
-        CheckFuture(query, revision, floorIndex, answer, asked);
-        long compacted = ledger.CompactedAt(answer.Position.Index);
+        string asked = $"client {client.Number} reads {query} at {response.Position.Index}";
+        CheckFuture(query, revision, floorIndex, response, asked);
+        long compacted = ledger.CompactedAt(response.Position.Index);
         Require(
-            answer.Error == ErrorCode.Compacted == revision < compacted,
-            () => $"{asked}: got {answer.Error}, but the history was compacted up to {compacted}");
-        if (answer.Error == ErrorCode.Compacted)
+            response.Error == ErrorCode.Compacted == revision < compacted,
+            () => $"{asked}: got {response.Error}, but the history was compacted up to {compacted}");
+        if (response.Error == ErrorCode.Compacted)
         {
             happenings.Count(Happening.ReadCompacted);
-            Require(answer.CompactedRevision == compacted, () => $"{asked}: got the compacted revision {answer.CompactedRevision}, but expected {compacted}");
+            Require(response.CompactedRevision == compacted,
+                () => $"{asked}: got the compacted revision {response.CompactedRevision}, but expected {compacted}");
         }
-        else if (answer.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
+        else if (response.Error is ErrorCode.Ok or ErrorCode.KeyNotFound)
         {
             happenings.Count(Happening.ReadAtRevision);
-            CheckContents(query, revision, answer, asked);
+            CheckContents(query, revision, response, asked);
         }
     }
 
-    private void CheckFuture(Query query, long revision, long floorIndex, QueryAnswer answer, string asked)
+    private void CheckFuture(Query query, long revision, long floorIndex, QueryAnswer response, string asked)
     {
-        bool isFuture = revision > ledger.RevisionAt(answer.Position.Index);
-        Require(answer.Error == ErrorCode.RevisionInFuture == isFuture, () => $"{asked}: got {answer.Error}, but the group was at revision {ledger.RevisionAt(answer.Position.Index)}");
+        bool isFuture = revision > ledger.RevisionAt(response.Position.Index);
+        Require(response.Error == ErrorCode.RevisionInFuture == isFuture,
+            () => $"{asked}: got {response.Error}, but the group was at revision {ledger.RevisionAt(response.Position.Index)}");
         if (!isFuture)
             return;
         happenings.Count(Happening.ReadInFuture);
@@ -48,15 +50,16 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
         Require(revision > ledger.RevisionAt(floorIndex), () => $"{asked}: reported as a future revision, but it was acknowledged before the read started");
     }
 
-    private void CheckContents(Query query, long revision, QueryAnswer answer, string asked)
+    private void CheckContents(Query query, long revision, QueryAnswer response, string asked)
     {
         ConfigEntry?[] all = query.GetConfig is { } get
             ? [ledger.AtRevision(get.Key, revision)?.Entry]
             : [.. ledger.AllKeys(query.ListConfig.Prefix).Select(key => ledger.AtRevision(key, revision)?.Entry)];
         ConfigEntry[] expected = [.. all.OfType<ConfigEntry>()];
         if (query.ListConfig is { CountOnly: true })
-            Require(answer.Count == expected.Length, () => $"{asked}: got {answer.Count} keys, but expected {expected.Length}");
+            Require(response.Count == expected.Length, () => $"{asked}: got {response.Count} keys, but expected {expected.Length}");
         else
-            Require(answer.Entries.SequenceEqual(expected), () => $"{asked}: got {string.Join(' ', answer.Entries)}, but expected {string.Join(' ', expected.AsEnumerable())}");
+            Require(response.Entries.SequenceEqual(expected),
+                () => $"{asked}: got {string.Join(' ', response.Entries)}, but expected {string.Join(' ', expected.AsEnumerable())}");
     }
 }

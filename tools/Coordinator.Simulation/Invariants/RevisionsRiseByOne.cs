@@ -33,6 +33,7 @@ internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) 
         if (process.Owner.IsAltered || log.Find(state.AppliedIndex) is null)
             return;
         long revision = ledger.RevisionAt(state.AppliedIndex);
-        Require(state.Revision == revision, () => $"peer {process.Peer} is at revision {state.Revision} after entry {state.AppliedIndex}, but the log implies {revision}");
+        Require(state.Revision == revision,
+            () => $"peer {process.Peer} is at revision {state.Revision} after entry {state.AppliedIndex}, but the log implies {revision}");
     }
 }

@@ -43,16 +43,16 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
     {
         if (process.Owner.IsAltered)
             return;
-        foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
+        foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
         {
             if (ticket.Query is { Identity: { Operator: false } who } query)
-                CheckAnswer(process, query, answer.Error, MayAsk(rights.PolicyAt(answer.Position?.Index ?? 0), who, query));
+                CheckResponse(process, query, response.Error, MayAsk(rights.PolicyAt(response.Position?.Index ?? 0), who, query));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
             if (ticket.Watch is not { Identity: { Operator: false } who } watch)
                 continue;
-            CheckAnswer(process, watch, page.Error, MayWatch(rights.PolicyAt(page.Position?.Index ?? 0), who, watch));
+            CheckResponse(process, watch, page.Error, MayWatch(rights.PolicyAt(page.Position?.Index ?? 0), who, watch));
             if (HoldingLedger.IsForbidden(page.Error) && watch.Config is { FromRevision: > 0 })
                 happenings.Count(Happening.WatchForbidden);
         }
@@ -109,10 +109,10 @@ internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings,
         }
     }
 
-    private void CheckAnswer(PeerProcess process, object asked, ErrorCode error, bool isAllowed)
+    private void CheckResponse(PeerProcess process, object asked, ErrorCode error, bool isAllowed)
     {
-        bool isTold = error is ErrorCode.Ok or ErrorCode.KeyNotFound or ErrorCode.LockNotFound or ErrorCode.Compacted;
-        Require(isAllowed || !isTold, () => $"peer {process.Peer} responds with {error} to a request that is not allowed: {asked}");
+        bool isReported = error is ErrorCode.Ok or ErrorCode.KeyNotFound or ErrorCode.LockNotFound or ErrorCode.Compacted;
+        Require(isAllowed || !isReported, () => $"peer {process.Peer} responds with {error} to a request that is not allowed: {asked}");
         Require(!isAllowed || !HoldingLedger.IsForbidden(error), () => $"peer {process.Peer} responds with {error} to a request that is allowed: {asked}");
     }
 

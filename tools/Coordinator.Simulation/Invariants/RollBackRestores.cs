@@ -51,7 +51,9 @@ internal sealed class RollBackRestores(ConfigLedger ledger) : Invariant
                 ? now is null
                 : now is not null && now.Value.Equals(expected.Value) && now.ContentType == expected.ContentType
                     && now.SessionId == expected.SessionId;
-            Require(isSame, () => $"entry {entry.Index} rolls back to {rollBack.Revision}: {key} is at revision {now?.ModifyRevision.ToString() ?? "none"}, but expected {expected?.ToString() ?? "no key"}");
+            Require(isSame,
+                () => $"entry {entry.Index} rolls back to {rollBack.Revision}: {key} is at revision {now?.ModifyRevision.ToString() ?? "none"}, "
+                    + $"but expected {expected?.ToString() ?? "no key"}");
         }
     }
 }

@@ -21,7 +21,8 @@ internal sealed class StateMachineSafety(CommittedLog log) : Invariant
         Entry applied = entry;
         bool isSame = known.Entry.Term == entry.Term && known.Entry.Type == entry.Type && known.Entry.Stamp == entry.Stamp
             && (known.Entry.Data.Equals(entry.Data) || known.Entry.Data.Span.SequenceEqual(entry.Data.Span));
-        Require(isSame, () => $"peer {process.Peer} applies entry {applied.Index} of term {applied.Term}, but other peers applied a different entry of term {known.Entry.Term}");
+        Require(isSame, () =>
+            $"peer {process.Peer} applies entry {applied.Index} of term {applied.Term}, but other peers applied a different entry of term {known.Entry.Term}");
         known.Hash ??= hash;
         Require(known.Hash == hash, () => $"peer {process.Peer} reached a different state at index {applied.Index}");
     }

@@ -29,7 +29,8 @@ internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
             foreach (string key in ledger.AllKeys(""))
                 Check(process, key);
             long expected = ledger.Keys("").Count();
-            Require(machine.State.Config.Records.Count == expected, () => $"peer {peer.Id} has {machine.State.Config.Records.Count} keys, but the log implies {expected}");
+            Require(machine.State.Config.Records.Count == expected,
+                () => $"peer {peer.Id} has {machine.State.Config.Records.Count} keys, but the log implies {expected}");
         }
     }
 
@@ -38,6 +39,7 @@ internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
         ConfigRecord? record = process.Machine!.State.Config.Find(key);
         ConfigEntry? stored = record is null ? null : ConfigQueries.Describe(key, record, keysOnly: false);
         ConfigEntry? expected = ledger.Find(key);
-        Require(Equals(stored, expected), () => $"peer {process.Peer} has {stored?.ToString() ?? $"no {key}"}, but the log implies {expected?.ToString() ?? "none"}");
+        Require(Equals(stored, expected),
+            () => $"peer {process.Peer} has {stored?.ToString() ?? $"no {key}"}, but the log implies {expected?.ToString() ?? "none"}");
     }
 }

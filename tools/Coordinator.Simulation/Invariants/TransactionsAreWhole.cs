@@ -16,7 +16,8 @@ internal sealed class TransactionsAreWhole(ConfigLedger ledger) : Invariant
             return;
         bool holds = ConfigTrial.Holds(transaction, ledger);
         Outcome expected = holds ? Outcome.Done : Outcome.DoneElse;
-        Require(entry.Result.Outcome == expected, () => $"entry {entry.Index} has the outcome {entry.Result.Outcome}, but its comparisons imply {expected}: {transaction}");
+        Require(entry.Result.Outcome == expected,
+            () => $"entry {entry.Index} has the outcome {entry.Result.Outcome}, but its comparisons imply {expected}: {transaction}");
         var trial = new ConfigTrial(ledger, entry.Command.SessionId);
         ConfigOperationResult[] operations = [.. (holds ? transaction.Then : transaction.Else).Select(trial.Do)];
         Require(

@@ -13,7 +13,7 @@ internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happening
 {
     protected override string Name => "watchers see each revision once";
 
-    public override void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
+    public override void WatchCompleted(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
         WatchConfig config = watch.Config;
         string Where() => $"client {client.Number} watches {config} and received a page up to {page.NextRevision} at index {page.Position.Index}";
@@ -21,7 +21,8 @@ internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happening
         if (page.Error == ErrorCode.Compacted)
         {
             happenings.Count(Happening.WatchCompacted);
-            Require(config.FromRevision != 0 && config.FromRevision <= compacted, () => $"{Where()}: reported as compacted, but the revision was not compacted");
+            Require(config.FromRevision != 0 && config.FromRevision <= compacted,
+                () => $"{Where()}: reported as compacted, but the revision was not compacted");
             Require(page.CompactedRevision == compacted, () => $"{Where()}: got the compacted revision {page.CompactedRevision}, but expected {compacted}");
             return;
         }

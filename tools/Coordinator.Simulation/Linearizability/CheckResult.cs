@@ -6,7 +6,7 @@ namespace Coordinator.Simulation.Linearizability;
 /// </summary>
 internal sealed record CheckResult(IReadOnlyList<PartitionResult> Partitions)
 {
-    private const int LinesMax = 40;
+    private const int MaxLines = 40;
 
     public Verdict Verdict =>
         Partitions.Any(p => p.Verdict == Verdict.NotLinearizable) ? Verdict.NotLinearizable
@@ -19,9 +19,9 @@ internal sealed record CheckResult(IReadOnlyList<PartitionResult> Partitions)
 
     public long Steps => Partitions.Sum(p => p.Steps);
 
-    public string Report(int linesMax) => Failing.Any()
-        ? string.Join("\n\n", Failing.Select(p => p.Report(linesMax)))
+    public string Report(int maxLines) => Failing.Any()
+        ? string.Join("\n\n", Failing.Select(p => p.Report(maxLines)))
         : $"Linearizable: {Partitions.Count} keys, {Partitions.Sum(p => (long)p.Operations)} operations, {Steps} steps";
 
-    public override string ToString() => Report(LinesMax);
+    public override string ToString() => Report(MaxLines);
 }

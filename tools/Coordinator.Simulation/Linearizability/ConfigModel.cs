@@ -42,7 +42,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
                 return state.Value == found.Value && state.Version == found.Version
                     && state.MayHaveRevision(found.Revision);
             default:
-                throw NoAnswer(input, output);
+                throw NoResponse(input, output);
         }
     }
 
@@ -54,7 +54,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         {
             null => true,
             ConfigOutput.Stored stored => stored.Version == next.Version && stored.Revision > state.Revision,
-            _ => throw NoAnswer(input, output),
+            _ => throw NoResponse(input, output),
         };
     }
 
@@ -66,7 +66,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
             null => true,
             ConfigOutput.NotFound => state.Value is null,
             ConfigOutput.Deleted deleted => state.Value is not null && !(deleted.Revision <= state.Revision),
-            _ => throw NoAnswer(input, output),
+            _ => throw NoResponse(input, output),
         };
     }
 
@@ -86,8 +86,8 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         if (!mayEqual)
             return false;
         // A successful revision comparison reveals the key's revision, and later revisions must be higher.
-        ConfigState before = expected is ConfigExpectation.RevisionIs { Revision: > 0 } told
-            ? state with { Revision = told.Revision, RevisionIsKnown = true }
+        ConfigState before = expected is ConfigExpectation.RevisionIs { Revision: > 0 } reported
+            ? state with { Revision = reported.Revision, RevisionIsKnown = true }
             : state;
         return input is ConfigInput.CompareAndSet cas
             ? Put(before, cas, cas.Value, output, out next)
@@ -114,10 +114,10 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         ConfigAction? action = holds ? transaction.Then : transaction.Else;
         if (output is null)
             return Act(state, transaction, action, output, out next);
-        if (output is not ConfigOutput.Transacted told)
-            throw NoAnswer(transaction, output);
-        ConfigOutput? inner = told.Told ?? ImpliedBy(state, action, told.Revision);
-        return told.IsThen == holds && Act(state, transaction, action, inner, out next) && told.Revision >= next.Revision;
+        if (output is not ConfigOutput.Transacted reported)
+            throw NoResponse(transaction, output);
+        ConfigOutput? inner = reported.Reported ?? ImpliedBy(state, action, reported.Revision);
+        return reported.IsThen == holds && Act(state, transaction, action, inner, out next) && reported.Revision >= next.Revision;
     }
 
     private static bool Act(
@@ -143,7 +143,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         _ => null,
     };
 
-    private static ArgumentException NoAnswer(ConfigInput input, ConfigOutput output) =>
+    private static ArgumentException NoResponse(ConfigInput input, ConfigOutput output) =>
         new($"{output} is not a valid result for {input}.", nameof(output));
 
     public override Int128? RankOf(ConfigInput input, ConfigOutput? output) => output switch
@@ -151,7 +151,7 @@ internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState
         ConfigOutput.Found found => found.Revision,
         ConfigOutput.Stored stored => stored.Revision,
         ConfigOutput.Deleted deleted => deleted.Revision,
-        ConfigOutput.Transacted { Told: { } told } => RankOf(input, told),
+        ConfigOutput.Transacted { Reported: { } reported } => RankOf(input, reported),
         // Rank a transaction by its revision only if it wrote the key. Otherwise, the reported revision is the group's
         // and not the key's.
         ConfigOutput.Transacted transacted when input is ConfigInput.Transact transaction

@@ -89,9 +89,9 @@ internal abstract record ConfigOutput
     /// <param name="Revision">
     /// The group's revision afterward, which is also the key's revision if the branch changed the key.
     /// </param>
-    /// <param name="Told">
+    /// <param name="Reported">
     /// The result of the branch's operation, or <see langword="null"/> if the branch has none or this is the response
     /// to a retry.
     /// </param>
-    public sealed record Transacted(bool IsThen, long Revision, ConfigOutput? Told) : ConfigOutput;
+    public sealed record Transacted(bool IsThen, long Revision, ConfigOutput? Reported) : ConfigOutput;
 }

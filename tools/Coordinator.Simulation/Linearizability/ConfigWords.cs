@@ -43,7 +43,7 @@ internal static class ConfigWords
         ConfigOutput.Deleted deleted => $"revision {deleted.Revision?.ToString(CultureInfo.InvariantCulture) ?? "unknown"}",
         ConfigOutput.NotFound => "not found",
         ConfigOutput.Transacted transacted =>
-            $"{(transacted.IsThen ? "held" : "else")} revision {transacted.Revision}{(transacted.Told is { } told ? $", {Of(told)}" : "")}",
+            $"{(transacted.IsThen ? "held" : "else")} revision {transacted.Revision}{(transacted.Reported is { } reported ? $", {Of(reported)}" : "")}",
         _ => "differed",
     };
 }

@@ -36,7 +36,7 @@ internal static class HistoryFile
     /// </param>
     /// <exception cref="FormatException">The text is not a valid history. The message identifies the line.</exception>
     public static CheckResult Check(
-        TextReader reader, string? model = null, long stepsMax = LinearizabilityChecker.StepsMaxDefault)
+        TextReader reader, string? model = null, long maxSteps = LinearizabilityChecker.StepsMaxDefault)
     {
         Header header = Parse<Header>(reader.ReadLine() ?? "", 1);
         if (header.Version != FormatVersion)
@@ -46,9 +46,9 @@ internal static class HistoryFile
         ConfigModel config = new();
         LockModel locks = new();
         if (header.History == config.Name)
-            return LinearizabilityChecker.Check(config, ReadEvents<ConfigInput, ConfigOutput>(reader), stepsMax);
+            return LinearizabilityChecker.Check(config, ReadEvents<ConfigInput, ConfigOutput>(reader), maxSteps);
         if (header.History == locks.Name)
-            return LinearizabilityChecker.Check(locks, ReadEvents<LockInput, LockOutput>(reader), stepsMax);
+            return LinearizabilityChecker.Check(locks, ReadEvents<LockInput, LockOutput>(reader), maxSteps);
         throw new FormatException(
             $"Line 1: the model \"{header.History}\" is unknown. The known models are {config.Name} and {locks.Name}.");
     }

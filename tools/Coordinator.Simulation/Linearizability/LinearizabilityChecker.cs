@@ -18,11 +18,11 @@ internal static class LinearizabilityChecker
     public const long StepsMaxDefault = 2_000_000;
 
     /// <summary>Checks a history.</summary>
-    /// <param name="stepsMax">The budget per key, in calls to the model. A key that exceeds it is undecided.</param>
+    /// <param name="maxSteps">The budget per key, in calls to the model. A key that exceeds it is undecided.</param>
     /// <exception cref="FormatException">The events do not form a valid history.</exception>
     public static CheckResult Check<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<HistoryEvent<TInput, TOutput>> history,
-        long stepsMax = StepsMaxDefault)
+        long maxSteps = StepsMaxDefault)
         where TInput : class
         where TOutput : class
     {
@@ -31,7 +31,7 @@ internal static class LinearizabilityChecker
         ILookup<string?, Operation<TInput, TOutput>> byKey = operations.ToLookup(o => model.KeyOf(o.Input));
         List<Operation<TInput, TOutput>> everywhere = byKey[null].ToList();
         return new CheckResult(keys.Select(key => new PartitionSearch<TInput, TOutput, TState>(
-            model, model.Resolve(byKey[key].Concat(everywhere).OrderBy(o => o.Invocation).ToList()), stepsMax)
+            model, model.Resolve(byKey[key].Concat(everywhere).OrderBy(o => o.Invocation).ToList()), maxSteps)
             .Run(key)).ToList());
     }
 }

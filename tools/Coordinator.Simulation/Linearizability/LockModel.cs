@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (safety rule 17),
-/// and always with a higher token than before (safety rule 18).
+/// Models a lock as a fenced mutex. It is granted only while it is free, never to a session that has ended (safety rule
+/// 17), and always with a higher token than before (safety rule 18).
 /// </summary>
 internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 {
@@ -49,41 +49,41 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
                 next = state.WithToken(held.Token);
                 return state.IsHeldBy(acquire.Session) && state.MayBeHeldWith(held.Token);
             default:
-                throw NoAnswer(acquire, output);
+                throw NoResponse(acquire, output);
         }
     }
 
     private static bool Release(LockState state, LockInput.Release release, LockOutput? output, out LockState next)
     {
-        long told = (output as LockOutput.Released)?.Token ?? 0;
+        long reported = (output as LockOutput.Released)?.Token ?? 0;
         bool mayHold = state.IsHeldBy(release.Session) && state.MayBeHeldWith(release.Token);
         LockState held = state.WithToken(release.Token);
-        next = held.WithToken(told).Release();
+        next = held.WithToken(reported).Release();
         switch (output)
         {
             case null or LockOutput.Released:
-                return mayHold && held.MayBeHeldWith(told);
+                return mayHold && held.MayBeHeldWith(reported);
             case LockOutput.NotHeld:
                 next = state;
                 // A "not held" result is also consistent if the holder's actual token is unknown, because that token
                 // can differ from the one in the release request.
                 return !mayHold || (release.Token != 0 && !state.TokenIsKnown);
             default:
-                throw NoAnswer(release, output);
+                throw NoResponse(release, output);
         }
     }
 
     private static bool Withdraw(LockState state, LockInput.Withdraw withdraw, LockOutput? output, out LockState next)
     {
-        long told = (output as LockOutput.Released)?.Token ?? 0;
+        long reported = (output as LockOutput.Released)?.Token ?? 0;
         bool holds = state.IsHeldBy(withdraw.Session) && state.Request == withdraw.Request;
-        next = holds ? state.WithToken(told).Release() : state;
+        next = holds ? state.WithToken(reported).Release() : state;
         return output switch
         {
             null => true,
-            LockOutput.Released => holds && state.MayBeHeldWith(told),
+            LockOutput.Released => holds && state.MayBeHeldWith(reported),
             LockOutput.NotHeld => !holds,
-            _ => throw NoAnswer(withdraw, output),
+            _ => throw NoResponse(withdraw, output),
         };
     }
 
@@ -100,7 +100,7 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
                 next = state.WithToken(holder.Token);
                 return state.IsHeldBy(holder.Session) && state.MayBeHeldWith(holder.Token);
             default:
-                throw NoAnswer(look, output);
+                throw NoResponse(look, output);
         }
     }
 
@@ -109,10 +109,10 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
         // If it is unknown whether the session ended, apply the end only when it frees the lock. In other cases, it
         // cannot help to explain the history.
         next = output is not null || state.IsHeldBy(end.Session) ? state.End(end.Session) : state;
-        return output is null or LockOutput.Ended ? true : throw NoAnswer(end, output);
+        return output is null or LockOutput.Ended ? true : throw NoResponse(end, output);
     }
 
-    private static ArgumentException NoAnswer(LockInput input, LockOutput output) =>
+    private static ArgumentException NoResponse(LockInput input, LockOutput output) =>
         new($"{output} is not a valid result for {input}.", nameof(output));
 
     /// <summary>

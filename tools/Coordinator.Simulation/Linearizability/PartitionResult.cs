@@ -14,24 +14,24 @@ internal sealed record PartitionResult(
     public string Headline => $"{Verdict}: key \"{Key}\", {Operations} operations, {Steps} steps";
 
     /// <summary>
-    /// Formats the result with one line per operation, limited to the last <paramref name="linesMax"/> operations of
+    /// Formats the result with one line per operation, limited to the last <paramref name="maxLines"/> operations of
     /// the order.
     /// </summary>
-    public string Report(int linesMax)
+    public string Report(int maxLines)
     {
         List<string> lines = [Headline];
         lines.Add(Verdict == Verdict.Linearizable
             ? "A legal order, with the state after each operation:"
             : $"The longest linearizable prefix, with {Order.Count} operations in a legal order and the state after each:");
-        if (Order.Count > linesMax)
-            lines.Add($"        … {Order.Count - linesMax} earlier operations …");
-        for (int i = Math.Max(0, Order.Count - linesMax); i < Order.Count; i++)
+        if (Order.Count > maxLines)
+            lines.Add($"        … {Order.Count - maxLines} earlier operations …");
+        for (int i = Math.Max(0, Order.Count - maxLines); i < Order.Count; i++)
             lines.Add($"  {i + 1,5} {Order[i].Line,-60} | {Order[i].StateAfter}");
         if (Stuck.Count > 0)
             lines.Add("Operations that are running at the end of the prefix and cannot be placed (the first had to return next):");
-        lines.AddRange(Stuck.Take(linesMax).Select(o => $"      ✗ {o.Line}"));
-        if (Stuck.Count > linesMax)
-            lines.Add($"        … {Stuck.Count - linesMax} more …");
+        lines.AddRange(Stuck.Take(maxLines).Select(o => $"      ✗ {o.Line}"));
+        if (Stuck.Count > maxLines)
+            lines.Add($"        … {Stuck.Count - maxLines} more …");
         return string.Join('\n', lines);
     }
 }

@@ -20,17 +20,17 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
     private readonly RankOrder ranks;
     private readonly LinearizedSet placed;
     private readonly HashSet<(LinearizedSet.Fingerprint, TState)> tried = [];
-    private readonly long stepsMax;
+    private readonly long maxSteps;
     private long steps;
     private Placement? top;
     private Placement? furthestTop;
     private int furthest = -1;
 
     public PartitionSearch(
-        Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations, long stepsMax)
+        Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations, long maxSteps)
     {
         this.model = model;
-        this.stepsMax = stepsMax;
+        this.maxSteps = maxSteps;
         known = operations.Where(o => o.OutcomeIsKnown).ToArray();
         unknown = operations.Where(o => !o.OutcomeIsKnown).ToArray();
         twinBefore = TwinsBefore(unknown);
@@ -75,7 +75,7 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         NoteProgress(known[urgent].Return);
         for (Candidate? at = Next(after, urgent); at is { } candidate; at = Next(at, urgent))
         {
-            if (++steps > stepsMax)
+            if (++steps > maxSteps)
                 return Advance.OutOfSteps;
             if (!candidate.OutcomeIsUnknown && !ranks.IsNext(candidate.Index))
                 continue;

@@ -31,7 +31,7 @@ internal static class UnheardPuts
                 if (firstRead.TryGetValue(value, out Operation<ConfigInput, ConfigOutput>? read)
                     && timesPut[value] == 1 && operation.Invocation < read.Return)
                 {
-                    return operation with { Output = Told(operation.Input, value, FoundBy(read)!), Return = read.Return };
+                    return operation with { Output = Reported(operation.Input, value, FoundBy(read)!), Return = read.Return };
                 }
             }
             return operation with { Input = WithValues(operation.Input, Shown) };
@@ -43,11 +43,11 @@ internal static class UnheardPuts
     private static ConfigOutput.Found? FoundBy(Operation<ConfigInput, ConfigOutput> operation) => operation.Output switch
     {
         ConfigOutput.Found found => found,
-        ConfigOutput.Transacted { Told: ConfigOutput.Found found } => found,
+        ConfigOutput.Transacted { Reported: ConfigOutput.Found found } => found,
         _ => null,
     };
 
-    private static ConfigOutput Told(ConfigInput input, string value, ConfigOutput.Found read)
+    private static ConfigOutput Reported(ConfigInput input, string value, ConfigOutput.Found read)
     {
         var stored = new ConfigOutput.Stored(read.Version, read.Revision);
         return input is ConfigInput.Transact transaction

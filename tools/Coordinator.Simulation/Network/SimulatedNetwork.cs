@@ -11,7 +11,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
 {
     private readonly long[] _cutUntilUs = new long[places * places];
     private readonly long[] _cloggedUntilUs = new long[places * places];
-    private readonly long[] _refusedUntilUs = new long[places * places];
+    private readonly long[] _rejectedUntilUs = new long[places * places];
     private readonly long[] _lastArrivalUs = new long[places * places];
 
     public int Places { get; } = places;
@@ -32,14 +32,14 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     /// Makes connection attempts between two places fail immediately in both directions. Existing client connections
     /// are unaffected.
     /// </summary>
-    public void Refuse(int one, int other, long durationUs) =>
-        _refusedUntilUs[LinkOf(one, other)] = _refusedUntilUs[LinkOf(other, one)] = events.NowUs + durationUs;
+    public void Reject(int one, int other, long durationUs) =>
+        _rejectedUntilUs[LinkOf(one, other)] = _rejectedUntilUs[LinkOf(other, one)] = events.NowUs + durationUs;
 
-    public bool IsRefused(int one, int other) => events.NowUs < _refusedUntilUs[LinkOf(one, other)];
+    public bool IsRejected(int one, int other) => events.NowUs < _rejectedUntilUs[LinkOf(one, other)];
 
     public void Mend()
     {
-        Array.Clear(_refusedUntilUs);
+        Array.Clear(_rejectedUntilUs);
         Array.Clear(_cutUntilUs);
         Array.Clear(_cloggedUntilUs);
     }
@@ -52,7 +52,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     public bool Send(int from, int to, Action deliver, bool mayRepeat = true)
     {
         int link = LinkOf(from, to);
-        if (IsRefused(from, to))
+        if (IsRejected(from, to))
         {
             happenings.Count(Happening.ConnectionRefused);
             return false;
@@ -124,7 +124,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     }
 
     /// <summary>Returns whether traffic between two places is currently blocked in either direction.</summary>
-    public bool IsBlocked(int one, int other) => IsRefused(one, other) || IsBlocked(LinkOf(one, other)) || IsBlocked(LinkOf(other, one));
+    public bool IsBlocked(int one, int other) => IsRejected(one, other) || IsBlocked(LinkOf(one, other)) || IsBlocked(LinkOf(other, one));
 
     private bool IsBlocked(int link) => IsCut(link) || events.NowUs < _cloggedUntilUs[link];
 

@@ -61,7 +61,7 @@ internal sealed class SimulatedStream(
     }
 
     /// <summary>Fails the connection attempt, which the client detects immediately.</summary>
-    public void Refuse()
+    public void Reject()
     {
         IsBroken = true;
         events.After(random.Between(100, 5_000), clientClosed);

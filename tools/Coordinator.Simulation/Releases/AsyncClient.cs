@@ -28,7 +28,7 @@ internal sealed class AsyncClient
     {
         (_world, _number, _random) = (world, number, random);
         Process = new AsyncProcess(world);
-        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.PeersMax).Select(id => SiloAddress.Of(new PeerId(id)))];
+        string[] endpoints = [.. Enumerable.Range(1, world.Scenario.MaxPeers).Select(id => SiloAddress.Of(new PeerId(id)))];
         // Shuffle only the addresses of the peers that already exist, so that they stay at the front of the list.
         random.Shuffle(new ArraySegment<string>(endpoints, 0, world.Peers.Count));
         _machine = new ClientMachine(
@@ -57,16 +57,16 @@ internal sealed class AsyncClient
     public async Task<ConfigSnapshot> SnapshotAsync(string prefix, bool isSerializable = false)
     {
         var list = new Query { ListConfig = new ListConfig { Prefix = prefix, Limit = Limits.PageItemsMax }, Serializable = isSerializable };
-        QueryAnswer answer = ((Completion.Read)await SubmitAsync(new QueryOperation(list))).Answer;
-        return answer.Error == ErrorCode.Ok
-            ? new ConfigSnapshot(answer.Position.Revision, [.. answer.Entries.Select(entry => ConfigEntry.Of(entry, answer.Position))])
-            : throw Refusal.Of(answer.Error, answer.Message);
+        QueryAnswer response = ((Completion.Read)await SubmitAsync(new QueryOperation(list))).Response;
+        return response.Error == ErrorCode.Ok
+            ? new ConfigSnapshot(response.Position.Revision, [.. response.Entries.Select(entry => ConfigEntry.Of(entry, response.Position))])
+            : throw Rejection.Of(response.Error, response.Message);
     }
 
     public async Task<CommandResult> WriteAsync(Command command)
     {
-        CommandAnswer answer = ((Completion.Answered)await SubmitAsync(new WriteOperation(command))).Answer;
-        return answer.Result.Error == ErrorCode.Ok ? answer.Result : throw Refusal.Of(answer.Result.Error, answer.Message);
+        CommandAnswer response = ((Completion.Responded)await SubmitAsync(new WriteOperation(command))).Response;
+        return response.Result.Error == ErrorCode.Ok ? response.Result : throw Rejection.Of(response.Result.Error, response.Message);
     }
 
     /// <summary>
@@ -91,9 +91,9 @@ internal sealed class AsyncClient
         return (Completion)await inbox.TakeAsync() switch
         {
             Completion.TimedOut late => throw new TimeoutException(late.Message),
-            Completion.OutcomeUnknown unknown => throw Refusal.Of(ErrorCode.OutcomeUnknown, unknown.Message),
-            Completion.Refused refused => throw Refusal.Of(refused.Code, refused.Message),
-            var answered => answered,
+            Completion.OutcomeUnknown unknown => throw Rejection.Of(ErrorCode.OutcomeUnknown, unknown.Message),
+            Completion.Rejected rejected => throw Rejection.Of(rejected.Code, rejected.Message),
+            var responded => responded,
         };
     }
 
@@ -159,20 +159,20 @@ internal sealed class AsyncClient
     /// </summary>
     private sealed class Inbox
     {
-        private readonly Queue<object> _told = new();
+        private readonly Queue<object> _reported = new();
         private TaskCompletionSource? _waiting;
 
-        public void Add(object told)
+        public void Add(object reported)
         {
-            _told.Enqueue(told);
+            _reported.Enqueue(reported);
             _waiting?.TrySetResult();
         }
 
         public async Task<object> TakeAsync()
         {
-            if (_told.Count == 0)
+            if (_reported.Count == 0)
                 await (_waiting = new TaskCompletionSource()).Task;
-            return _told.Dequeue();
+            return _reported.Dequeue();
         }
     }
 }

@@ -42,7 +42,7 @@ internal sealed class InstanceProcess
     public IReadOnlyDictionary<string, string>? Settings { get; private set; }
 
     /// <summary>The IDs of the rollouts that the instance has rejected.</summary>
-    public HashSet<string> Refused { get; } = new(StringComparer.Ordinal);
+    public HashSet<string> Rejected { get; } = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Whether the instance processes its watch events without the occasional long delays. This is set at the end of a
@@ -124,27 +124,27 @@ internal sealed class InstanceProcess
             var taken = new TakenRelease(live);
             _taken.Add(taken);
             if (_random.Chance(0.05))
-                Refuse(taken);
+                Reject(taken);
             else if (_random.Chance(0.1))
-                _client.Process.Start(() => FallIllAsync(taken));
+                _client.Process.Start(() => FailLaterAsync(taken));
         }
         if (isChanged || coming.Count > 0 || _known.IsAhead(Revision, isForOthersToo: false))
             await RenewAsync(() => { });
     }
 
-    private async Task FallIllAsync(TakenRelease taken)
+    private async Task FailLaterAsync(TakenRelease taken)
     {
         await _client.Process.DelayAsync(_random.Skewed(1_000, 3_000_000));
         if (_taken.Has(taken))
-            await RenewAsync(() => Refuse(taken));
+            await RenewAsync(() => Reject(taken));
     }
 
-    private void Refuse(TakenRelease taken)
+    private void Reject(TakenRelease taken)
     {
         _world.Happenings.Count(Happening.ReleaseRefusedByInstance);
         _world.Trace.Add($"{Name}: rejects {taken.Live.Id}");
         taken.Problem = "The instance cannot run with these settings.";
-        Refused.Add(taken.Live.Id);
+        Rejected.Add(taken.Live.Id);
     }
 
     /// <summary>

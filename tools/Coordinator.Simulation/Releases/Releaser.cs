@@ -88,10 +88,12 @@ internal sealed class Releaser(World world, int number, NodeClock clock, Prng ra
         world.Invariants.Releases.Intend(new IntendedRelease(id, prefix, first, wanted));
         world.Trace.Add($"releaser {Number}: rolls out {id} of {prefix} to {first ?? "all"}: {string.Join(' ', wanted)}");
         StoredChange[] changes = [.. wanted.Select(change => StoredChange.Of(
-            change.Key, present.Entries.FirstOrDefault(entry => entry.Key == change.Key), change.Value is null ? null : new StoredValue("text/plain", change.Value)))];
+            change.Key, present.Entries.FirstOrDefault(entry => entry.Key == change.Key), change.Value is null
+                ? null
+                : new StoredValue("text/plain", change.Value)))];
         int ids = 0;
         var flow = new ReleaseFlow(store, _client.Process, () => ids++ == 0 ? id : NewName());
-        await flow.BeginAsync(prefix, changes, first, patience: random.Chance(0.3) ? TimeSpan.FromSeconds(3) : null, CancellationToken.None);
+        await flow.BeginAsync(prefix, changes, first, timeout: random.Chance(0.3) ? TimeSpan.FromSeconds(3) : null, CancellationToken.None);
     }
 
     private string NewName() => $"r{Number}.{++_made}";

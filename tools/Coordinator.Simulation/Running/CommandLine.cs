@@ -10,8 +10,8 @@ namespace Coordinator.Simulation.Running;
 /// </remarks>
 internal static class CommandLine
 {
-    private const long SeedsPerBugMax = 3_000;
-    private const long RunsPerShrinkMax = 1_000;
+    private const long MaxSeedsPerBug = 3_000;
+    private const long MaxRunsPerShrink = 1_000;
 
     private const string Usage =
         """
@@ -53,12 +53,12 @@ internal static class CommandLine
             return 2;
         }
         if (asked.Bugs)
-            return BugHunt.Run(planted, asked.Limit ?? SeedsPerBugMax, output);
+            return BugHunt.Run(planted, asked.Limit ?? MaxSeedsPerBug, output);
         PlantedBug bug = asked.Only is null ? PlantedBug.None : planted[0];
         if (!PlantedProgram.Is(bug))
             return PlantedProgram.With(bug).Run(args, output, errors);
         if (asked.Shrink is { } failing)
-            return SeedRunner.Shrink(failing, bug, asked.Limit ?? RunsPerShrinkMax, output);
+            return SeedRunner.Shrink(failing, bug, asked.Limit ?? MaxRunsPerShrink, output);
         return asked.Seed is { } seed
             ? SeedRunner.RunOne(seed, bug, asked.Reduction, asked.Trace, output)
             : SeedRunner.RunMany(asked.From, asked.Seeds, asked.Twice, output);

@@ -19,7 +19,8 @@ internal static class HistoryCheck
             CheckResult result = HistoryFile.Check(reader, model);
             foreach (PartitionResult partition in result.Partitions)
                 output.WriteLine(partition.Verdict == Verdict.Linearizable ? partition.Headline : partition.Report(int.MaxValue));
-            output.WriteLine($"{result.Verdict}: {result.Partitions.Count} keys, {result.Partitions.Sum(p => (long)p.Operations)} operations, {result.Steps} steps");
+            output.WriteLine(
+                $"{result.Verdict}: {result.Partitions.Count} keys, {result.Partitions.Sum(p => (long)p.Operations)} operations, {result.Steps} steps");
             return result.Verdict switch
             {
                 Verdict.Linearizable => 0,

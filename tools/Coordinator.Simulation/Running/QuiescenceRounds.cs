@@ -26,7 +26,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
     /// <summary>
     /// The maximum time that a fault from an earlier round can still have an effect, regardless of the tick length.
     /// </summary>
-    private const long FeltMaxUs = 10_000_000;
+    private const long MaxFaultEffectUs = 10_000_000;
 
     private readonly Prober _prober = new(world, random.Fork());
 
@@ -48,7 +48,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
         for (int round = 0; round < Rounds; round++)
         {
             if (MayRest)
-                FallAsleep();
+                WaitForQuiescence();
             int kind = round == 0 ? 0 : random.Below(7);
             world.Trace.Add($"quiescence round {round}: {kind}");
             Play(kind);
@@ -72,7 +72,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
                 HoldDown(random.Pick(world.Members()));
                 return;
             case 4 when world.Leader() is { } leader:
-                leader.Newest!.Pause(random.Between(1, FeltMaxUs));
+                leader.Newest!.Pause(random.Between(1, MaxFaultEffectUs));
                 break;
             default:
                 Storm();
@@ -81,7 +81,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
         Serve();
     }
 
-    private void FallAsleep()
+    private void WaitForQuiescence()
     {
         Require(
             TicksToRest, () => world.Members().All(peer => peer is { Processes: [{ Machine.IsQuiesced: true }] }),
@@ -150,11 +150,11 @@ internal sealed class QuiescenceRounds(World world, Prng random)
                 struck.Newest?.CrashBetweenEffects();
                 break;
             case 2:
-                struck.Newest?.Pause(random.Skewed(1, FeltMaxUs));
+                struck.Newest?.Pause(random.Skewed(1, MaxFaultEffectUs));
                 break;
             default:
                 SimulatedPeer other = random.Pick(world.Members());
-                world.Network.Cut(struck.Place, other.Place, random.Skewed(1, FeltMaxUs));
+                world.Network.Cut(struck.Place, other.Place, random.Skewed(1, MaxFaultEffectUs));
                 break;
         }
         Events.RunUntil(Events.NowUs + random.Below(20 * ElectionTimeoutUs));
@@ -174,7 +174,7 @@ internal sealed class QuiescenceRounds(World world, Prng random)
 
     private void Require(long ticks, Func<bool> condition, string message)
     {
-        if (!Events.RunUntil(Events.NowUs + (ticks * world.Scenario.Options.TickUs) + FeltMaxUs, condition))
+        if (!Events.RunUntil(Events.NowUs + (ticks * world.Scenario.Options.TickUs) + MaxFaultEffectUs, condition))
             throw new InvariantViolation("liveness", $"{message}: {SimulationRun.Describe(world)}");
     }
 

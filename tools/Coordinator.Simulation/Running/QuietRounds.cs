@@ -127,7 +127,7 @@ internal sealed class QuietRounds(World world, Prng random)
         for (int entry = 0; entry < EntriesForgotten; entry++)
             Serve(TtlUs);
         Events.RunUntil(Events.NowUs + (2 * world.Scenario.Options.WitnessIntervalUs));
-        if (!new InjectedFault(world, random.Fork()).TryHappen(FaultKind.DatabaseBackInTime))
+        if (!new InjectedFault(world, random.Fork()).TryInject(FaultKind.DatabaseBackInTime))
             return;
         Events.RunUntil(Events.NowUs + random.Below(10 * ElectionTimeoutUs));
         world.Network.Mend();

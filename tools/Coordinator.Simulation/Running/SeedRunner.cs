@@ -32,9 +32,9 @@ internal static class SeedRunner
         }
     }
 
-    public static int Shrink(ulong seed, PlantedBug bug, long runsMax, TextWriter output)
+    public static int Shrink(ulong seed, PlantedBug bug, long maxRuns, TextWriter output)
     {
-        if (new Shrinker(seed, bug, runsMax).Shrink() is not { } shrunk)
+        if (new Shrinker(seed, bug, maxRuns).Shrink() is not { } shrunk)
         {
             output.WriteLine($"seed {seed}: passed; there is nothing to shrink");
             return 0;
@@ -71,7 +71,8 @@ internal static class SeedRunner
         double minutes = (Environment.CpuUsage.TotalTime - before).TotalMinutes;
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"{count} seeds passed in {minutes:0.0} CPU minutes; {hours:0.0} simulated cluster-hours, {hours / minutes:0.0} per minute; {peerHours:0.0} peer-hours, {peerHours / minutes:0.0} per minute"));
+            $"{count} seeds passed in {minutes:0.0} CPU minutes; {hours:0.0} simulated cluster-hours, {hours / minutes:0.0} per minute; "
+            + $"{peerHours:0.0} peer-hours, {peerHours / minutes:0.0} per minute"));
         return AllHappened(count, from >= ReleaseWorkload.FirstSeed, total, output) ? 0 : 1;
     }
 

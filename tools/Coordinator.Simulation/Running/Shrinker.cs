@@ -10,7 +10,7 @@ namespace Coordinator.Simulation.Running;
 /// duration.
 /// </summary>
 /// <remarks>Invariant: every accepted smaller run violates the same invariant as the seed's full run.</remarks>
-internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
+internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
 {
     /// <summary>The smallest reduction in duration that is worth another run.</summary>
     private const long UntilStepMs = 100;
@@ -39,7 +39,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
             Try(_best with { IsCalm = true });
             EndEarlier(scenario);
         }
-        while (_best != before && Runs < runsMax);
+        while (_best != before && Runs < maxRuns);
         return new ShrunkRun(scenario, plan, whole, _best, _violation, Runs);
     }
 
@@ -59,7 +59,7 @@ internal sealed class Shrinker(ulong seed, PlantedBug bug, long runsMax)
 
     private bool Try(Reduction smaller)
     {
-        if (smaller == _best || Runs >= runsMax || Violation(smaller) is not { } violation
+        if (smaller == _best || Runs >= maxRuns || Violation(smaller) is not { } violation
             || violation.Invariant != _violation!.Invariant)
         {
             return false;

@@ -18,7 +18,7 @@ internal static class SimulationRun
     /// limit the time to deliver all notifications and to become idle.
     /// </summary>
     private const long TicksToServe = 600;
-    private const long TicksToTell = 600;
+    private const long TicksToNotify = 600;
     private const long TicksToRest = 4_000;
 
     /// <summary>Runs the simulation for one seed.</summary>
@@ -62,7 +62,8 @@ internal static class SimulationRun
         Scenario scenario = reduction.Of(drawn);
         World world = WorldBuilder.Build(scenario, bug, random, events, trace);
         world.Clients.RemoveAll(client => !reduction.KeepsClient(client.Number));
-        trace.Add($"seed {seed}: {scenario.Peers} peers, {world.Clients.Count} clients, shared database {scenario.SharesDatabase}, drift {scenario.DriftMax}, {scenario.Options}, {scenario.Network}, faults {string.Join(' ', scenario.Faults)}");
+        trace.Add($"seed {seed}: {scenario.Peers} peers, {world.Clients.Count} clients, shared database {scenario.SharesDatabase}, "
+            + $"drift {scenario.MaxDrift}, {scenario.Options}, {scenario.Network}, faults {string.Join(' ', scenario.Faults)}");
         try
         {
             Run(world, new FaultInjector(world, reduction.Of(plan), random.Fork()));
@@ -107,11 +108,11 @@ internal static class SimulationRun
         Require(serves, world, $"the healed cluster acknowledged no new write within {TicksToServe} ticks");
         foreach (SimulatedClient client in world.Clients)
             client.Rest();
-        world.Events.RunUntil(world.Events.NowUs + LastWordsUs);
+        world.Events.RunUntil(world.Events.NowUs + FinalOperationsUs);
         if (!world.Events.RunUntil(
-            world.Events.NowUs + (TicksToTell * tickUs) + ReconnectUs, Every(world, 100_000, () => world.Invariants.HasToldAll(world))))
+            world.Events.NowUs + (TicksToNotify * tickUs) + ReconnectUs, Every(world, 100_000, () => world.Invariants.HasNotifiedAll(world))))
         {
-            world.Invariants.RequireTold(world);
+            world.Invariants.RequireNotified(world);
         }
 
         foreach (SimulatedClient client in world.Clients)
@@ -136,7 +137,7 @@ internal static class SimulationRun
     private const long ReconnectUs = 45_000_000;
 
     /// <summary>The time allowed for the clients' last operations to complete.</summary>
-    private const long LastWordsUs = 2_000_000;
+    private const long FinalOperationsUs = 2_000_000;
 
     private static bool IsAtRest(World world) =>
         world.Clients.TrueForAll(client => client.IsIdle)

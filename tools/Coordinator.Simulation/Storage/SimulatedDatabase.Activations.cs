@@ -6,16 +6,16 @@ namespace Coordinator.Simulation.Storage;
 internal sealed partial class SimulatedDatabase
 {
     /// <summary>Takes over the peer from its current activation, if any (safety rule 2).</summary>
-    public void Activate(PeerKey key, Action<ActivationAnswer> answer) => Send(
-        answer, new ActivationAnswer.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
+    public void Activate(PeerKey key, Action<ActivationResponse> response) => Send(
+        response, new ActivationResponse.Unavailable(), reply => WhenUnlocked(key, () => TakeOver(key, reply), reply));
 
     /// <summary>Reactivates the peer after a write that is not known to have committed (safety rule 4).</summary>
     /// <param name="mark">A unique value that identifies this attempt.</param>
     /// <param name="earlier">The values that identify the earlier attempts that received no response.</param>
     public void Reactivate(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
-        Action<ActivationAnswer> answer) => Send(
-            answer, new ActivationAnswer.Unavailable(),
+        Action<ActivationResponse> response) => Send(
+            response, new ActivationResponse.Unavailable(),
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
@@ -27,18 +27,18 @@ internal sealed partial class SimulatedDatabase
             });
 
     /// <summary>Reads the last committed epoch of the row (safety rule 6).</summary>
-    public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> answer) => Send(
-        answer, (false, null), reply => reply((true, Find(key)?.Epoch)),
+    public void ReadEpoch(PeerKey key, Action<(bool IsAvailable, long? Epoch)> response) => Send(
+        response, (false, null), reply => reply((true, Find(key)?.Epoch)),
         Happening.EpochReadFailed);
 
     /// <summary>Writes snapshot chunks without checking the epoch in the peer's row (safety rule 8).</summary>
     /// <param name="chunks">The chunks, which are produced lazily as they are written.</param>
-    /// <param name="answer">
+    /// <param name="response">
     /// Receives the total size in bytes, or <see langword="null"/> if the chunks might not have been written.
     /// </param>
     public void WriteChunks(
-        PeerKey key, long epoch, long id, IEnumerable<ReadOnlyMemory<byte>> chunks, Action<long?> answer) => Send(
-        answer, null,
+        PeerKey key, long epoch, long id, IEnumerable<ReadOnlyMemory<byte>> chunks, Action<long?> response) => Send(
+        response, null,
         reply =>
         {
             byte[] data = [.. chunks.SelectMany(chunk => chunk.ToArray())];
@@ -63,16 +63,16 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>Sends a standalone request that executes at most once and whose response can be lost.</summary>
-    private void Send<T>(Action<T> answer, T unavailable, Action<Action<T>> execute, Happening lost = Happening.ActivationAnswerLost)
+    private void Send<T>(Action<T> response, T unavailable, Action<Action<T>> execute, Happening lost = Happening.ActivationAnswerLost)
     {
         long generation = _generation;
-        bool isLost = random.Chance(Faults.AnswerLostChance);
+        bool isLost = random.Chance(Faults.ResponseLostChance);
         bool isExecuted = IsUp && (!isLost || random.Chance(Faults.LostExecutedChance));
         if (isLost || !IsUp)
         {
             if (isLost)
                 happenings.Count(lost);
-            Later(Delay(), () => answer(unavailable));
+            Later(Delay(), () => response(unavailable));
         }
         if (!isExecuted)
             return;
@@ -81,13 +81,13 @@ internal sealed partial class SimulatedDatabase
             if (generation != _generation || !IsUp)
             {
                 if (!isLost)
-                    Later(Delay(), () => answer(unavailable));
+                    Later(Delay(), () => response(unavailable));
                 return;
             }
             execute(reply =>
             {
                 if (!isLost)
-                    Later(Delay(), () => answer(reply));
+                    Later(Delay(), () => response(reply));
             });
         });
     }
@@ -95,7 +95,7 @@ internal sealed partial class SimulatedDatabase
     /// <summary>
     /// Models a matching UPDATE, which waits for the row lock and then checks the latest version of the row again.
     /// </summary>
-    private void WhenUnlocked(PeerKey key, Action execute, Action<ActivationAnswer> reply)
+    private void WhenUnlocked(PeerKey key, Action execute, Action<ActivationResponse> reply)
     {
         long generation = _generation;
         if (Find(key) is { } row && row.LockedUntilUs >= events.NowUs)
@@ -105,20 +105,20 @@ internal sealed partial class SimulatedDatabase
                 if (generation == _generation)
                     WhenUnlocked(key, execute, reply);
                 else
-                    reply(new ActivationAnswer.Unavailable());
+                    reply(new ActivationResponse.Unavailable());
             });
             return;
         }
         execute();
     }
 
-    private void TakeOver(PeerKey key, Action<ActivationAnswer> reply)
+    private void TakeOver(PeerKey key, Action<ActivationResponse> reply)
     {
         if (Find(key) is not { } row)
         {
             if (!_bootstrapRows.TryGetValue(key.Peer.Value, out SimulatedRow? first))
             {
-                reply(new ActivationAnswer.Missing());
+                reply(new ActivationResponse.Missing());
                 return;
             }
             _rows.Add(key.Peer.Value, row = first.Copy());
@@ -128,29 +128,29 @@ internal sealed partial class SimulatedDatabase
 
     private void TakeBack(
         PeerKey key, long epoch, long acknowledgedWriteSeq, long mark, IReadOnlyList<long> earlier,
-        Action<ActivationAnswer> reply)
+        Action<ActivationResponse> reply)
     {
         if (Find(key) is not { } row)
         {
-            reply(new ActivationAnswer.Missing());
+            reply(new ActivationResponse.Missing());
             return;
         }
         bool isMine = IsMine(row, epoch, earlier);
         bool wentBack = row.Epoch < epoch || row.WriteSeq < acknowledgedWriteSeq;
         if (wentBack && !Plants.ReactivationIgnoresRollback)
-            reply(new ActivationAnswer.WentBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
+            reply(new ActivationResponse.WentBack($"{row.Epoch}.{row.WriteSeq} is stored, {epoch}.{acknowledgedWriteSeq} was acknowledged"));
         else if (Plants.ReactivationOnlyLooks && isMine)
             Load(key, row.Epoch, reply);
         else if (isMine || wentBack)
             Take(row, mark, reply);
         else
-            reply(new ActivationAnswer.Superseded(row.Epoch));
+            reply(new ActivationResponse.Superseded(row.Epoch));
     }
 
     private static bool IsMine(SimulatedRow row, long epoch, IReadOnlyList<long> earlier) =>
         row.Epoch == epoch || (row.Epoch > epoch && earlier.Contains(row.ActivationMark));
 
-    private void Take(SimulatedRow row, long mark, Action<ActivationAnswer> reply)
+    private void Take(SimulatedRow row, long mark, Action<ActivationResponse> reply)
     {
         row.Epoch++;
         row.ActivationMark = mark;
@@ -162,7 +162,7 @@ internal sealed partial class SimulatedDatabase
         Later(Delay(), () =>
         {
             if (generation != _generation || !IsUp)
-                reply(new ActivationAnswer.Unavailable());
+                reply(new ActivationResponse.Unavailable());
             else
                 Load(row.Key, epoch, reply);
         });
@@ -171,16 +171,16 @@ internal sealed partial class SimulatedDatabase
     /// <summary>
     /// Loads the peer in one consistent read. This happens only after the activation has committed (safety rule 2).
     /// </summary>
-    private void Load(PeerKey key, long epoch, Action<ActivationAnswer> reply)
+    private void Load(PeerKey key, long epoch, Action<ActivationResponse> reply)
     {
         if (Find(key) is not { } row)
-            reply(new ActivationAnswer.Missing());
+            reply(new ActivationResponse.Missing());
         else if (row.Epoch > epoch)
-            reply(new ActivationAnswer.Superseded(row.Epoch));
+            reply(new ActivationResponse.Superseded(row.Epoch));
         else if (row.Epoch < epoch)
-            reply(new ActivationAnswer.WentBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
+            reply(new ActivationResponse.WentBack($"epoch {row.Epoch} is stored, {epoch} was committed"));
         else
-            reply(new ActivationAnswer.Activated(Loaded(row)));
+            reply(new ActivationResponse.Activated(Loaded(row)));
     }
 
     private LoadedPeer Loaded(SimulatedRow row)

@@ -14,12 +14,12 @@ internal sealed partial class SimulatedDatabase
         UnknownLate,
     }
 
-    public void Write(PeerWrite write, Action<WriteOutcome> answer)
+    public void Write(PeerWrite write, Action<WriteOutcome> response)
     {
         if (WriteRules.Problem(write) is { } problem)
             throw new InvariantViolation("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
         if (Plants.AcknowledgesEarly)
-            Answer(answer, WriteOutcome.Committed, 0);
+            Response(response, WriteOutcome.Committed, 0);
         bool losesTailReplacement = ReplacesTail(write) && random.Chance(Faults.TailReplacementLostChance);
         WriteFate fate = !IsUp ? WriteFate.Failed : losesTailReplacement ? WriteFate.UnknownNotExecuted : DrawFate();
         long sentDelay = losesTailReplacement ? random.Between(50_000, 2_000_000) : Delay();
@@ -30,24 +30,24 @@ internal sealed partial class SimulatedDatabase
         {
             case WriteFate.Failed:
                 happenings.Count(Happening.WriteFailed);
-                Answer(answer, WriteOutcome.Failed, sentDelay);
+                Response(response, WriteOutcome.Failed, sentDelay);
                 break;
             case WriteFate.UnknownNotExecuted:
                 happenings.Count(Happening.WriteUnknownNotExecuted);
-                Answer(answer, WriteOutcome.Unknown, sentDelay);
+                Response(response, WriteOutcome.Unknown, sentDelay);
                 break;
             case WriteFate.UnknownLate:
                 happenings.Count(Happening.WriteUnknownLate);
-                Answer(answer, WriteOutcome.Unknown, sentDelay);
+                Response(response, WriteOutcome.Unknown, sentDelay);
                 // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case WriteFate.UnknownExecuted:
                 happenings.Count(Happening.WriteUnknownExecuted);
-                Later(sentDelay, () => Begin(write, generation, _ => Answer(answer, WriteOutcome.Unknown, Delay())));
+                Later(sentDelay, () => Begin(write, generation, _ => Response(response, WriteOutcome.Unknown, Delay())));
                 break;
             default:
-                Later(sentDelay, () => Begin(write, generation, outcome => Answer(answer, outcome, Delay())));
+                Later(sentDelay, () => Begin(write, generation, outcome => Response(response, outcome, Delay())));
                 break;
         }
     }
@@ -74,7 +74,8 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>
-    /// Starts the write statement, which locks and checks the row, or skips the row if it is already locked (safety rule 3).
+    /// Starts the write statement, which locks and checks the row, or skips the row if it is already locked (safety
+    /// rule 3).
     /// </summary>
     private void Begin(PeerWrite write, long generation, Action<WriteOutcome> ended)
     {
@@ -100,7 +101,7 @@ internal sealed partial class SimulatedDatabase
         if (!admitted)
         {
             if (row.Epoch == write.Epoch && row.WriteSeq == write.WriteSeq - 1)
-                Refusing?.Invoke(row, write);
+                Rejecting?.Invoke(row, write);
             if (Plants.InsertsWithoutUpdate)
                 row.Log.AddRange(write.Entries.Where(entry => entry.Index > row.LastIndex && write.Entries[0].Index <= row.LastIndex + 1).ToArray());
             happenings.Count(Happening.WriteFenced);
@@ -125,7 +126,9 @@ internal sealed partial class SimulatedDatabase
         RowFence.Apply(row, write, Plants);
         Moment = Moment with { Lsn = Moment.Lsn + 1 };
         happenings.Count(Happening.WriteLanded);
-        trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} landed: {write.HardState.Term}/{write.HardState.Vote}/{write.HardState.Commit}, {write.Entries.Count} entries, last {row.LastIndex}{(write.Snapshot is { } snapshot ? $", snapshot {snapshot.Index}" : "")}{(write.ReplaceLog ? ", log replaced" : "")}{(write.CompactThrough > 0 ? $", compacted through {write.CompactThrough}" : "")}");
+        trace.Add($"db {Name}: write {write.Epoch}.{write.WriteSeq} of {write.Key} landed: "
+            + $"{write.HardState.Term}/{write.HardState.Vote}/{write.HardState.Commit}, {write.Entries.Count} entries, "
+            + $"last {row.LastIndex}{(write.Snapshot is { } snapshot ? $", snapshot {snapshot.Index}" : "")}{(write.ReplaceLog ? ", log replaced" : "")}{(write.CompactThrough > 0 ? $", compacted through {write.CompactThrough}" : "")}");
         ended(WriteOutcome.Committed);
     }
 
@@ -133,9 +136,9 @@ internal sealed partial class SimulatedDatabase
         ? row.Epoch == write.Epoch
         : RowFence.Admits(row, write);
 
-    private void Answer(Action<WriteOutcome> answer, WriteOutcome outcome, long delayUs)
+    private void Response(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
     {
-        WriteOutcome told = Plants.UnknownIsCommitted && outcome == WriteOutcome.Unknown ? WriteOutcome.Committed : outcome;
-        Later(delayUs, () => answer(told));
+        WriteOutcome reported = Plants.UnknownIsCommitted && outcome == WriteOutcome.Unknown ? WriteOutcome.Committed : outcome;
+        Later(delayUs, () => response(reported));
     }
 }

@@ -44,12 +44,14 @@ internal sealed partial class SimulatedDatabase(
     /// Gets or sets the callback that is invoked when a write of the current activation is rejected because of its
     /// content. It also receives the row.
     /// </summary>
-    public Action<SimulatedRow, PeerWrite>? Refusing { get; set; }
+    public Action<SimulatedRow, PeerWrite>? Rejecting { get; set; }
 
     /// <summary>Gets or sets the callback that is invoked as each activation commits.</summary>
     public Action<PeerKey, long>? Activating { get; set; }
 
-    /// <summary>Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (safety rule 1).</summary>
+    /// <summary>
+    /// Inserts a peer's row. Only bootstrap and the creation of a joining peer insert rows (safety rule 1).
+    /// </summary>
     public void Bootstrap(SimulatedRow row)
     {
         _rows.Add(row.Key.Peer.Value, row);

@@ -37,7 +37,7 @@ internal sealed record StorageFaults
     public double TailReplacementLostChance { get; init; }
 
     /// <summary>Gets the probability that the response to an activation, epoch read or chunk write is lost.</summary>
-    public double AnswerLostChance { get; init; }
+    public double ResponseLostChance { get; init; }
 
     /// <summary>Gets the probability that a request whose response is lost was executed.</summary>
     public double LostExecutedChance { get; init; } = 0.5;

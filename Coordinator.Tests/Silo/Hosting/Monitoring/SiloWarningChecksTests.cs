@@ -20,10 +20,10 @@ public sealed class SiloWarningChecksTests : IDisposable
     private const int GrantsAgain = 1048;
     private const int Deadlock = 1049;
     private const int LongWait = 1053;
-    private const int CertificateTaken = 1011;
+    private const int CertificateLoaded = 1011;
     private const int CertificateEnds = 1012;
     private const int CertificateNotRenewed = 1017;
-    private const int CertificateBegins = 1018;
+    private const int CertificateNotYetValid = 1018;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("monitor-").FullName;
     private readonly ConcurrentDictionary<int, int> _events = new();
@@ -97,7 +97,7 @@ public sealed class SiloWarningChecksTests : IDisposable
         _time.Pass(TimeSpan.FromSeconds(2));
         monitor.Check();
         Assert.Equal(3, _events[CertificateEnds]);
-        Assert.Equal(1, _events[CertificateTaken]);
+        Assert.Equal(1, _events[CertificateLoaded]);
     }
 
     [Fact]
@@ -107,9 +107,9 @@ public sealed class SiloWarningChecksTests : IDisposable
         CertificateOptions options = new(Path.Combine(_folder, CertificatesCommand.Silo), null, null);
         using EventLog log = new(_events);
         _ = new ServerCertificate(options, log, _time);
-        Assert.Equal(1, _events[CertificateBegins]);
+        Assert.Equal(1, _events[CertificateNotYetValid]);
         _ = new ServerCertificate(options, log, TimeProvider.System);
-        Assert.Equal(1, _events[CertificateBegins]);
+        Assert.Equal(1, _events[CertificateNotYetValid]);
     }
 
     [Fact]
@@ -157,7 +157,11 @@ public sealed class SiloWarningChecksTests : IDisposable
         await using StateGateway group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
-        await using SiloWarningChecks monitor = new([], null, warnings, log, _time) { RequiresAuthentication = requiresAuthentication, Host = new HostOf(group) };
+        await using SiloWarningChecks monitor = new([], null, warnings, log, _time)
+        {
+            RequiresAuthentication = requiresAuthentication,
+            Host = new HostOf(group),
+        };
 
         await monitor.CheckAsync();
         await monitor.CheckAsync();
@@ -235,18 +239,18 @@ public sealed class SiloWarningChecksTests : IDisposable
         monitor.Check();
         Assert.Equal(["Deadlock", "LongWait"], warnings.All.Select(warning => warning.Code));
         Assert.Contains("for 3 hours", warnings.All[1].Detail, StringComparison.Ordinal);
-        Assert.Equal(warnings.All, host.Told!.Warnings);
+        Assert.Equal(warnings.All, host.Reported!.Warnings);
         Assert.Equal((1, 1), (_events[Deadlock], _events[LongWait]));
 
         waits = default(LongWaits);
         monitor.Check();
         Assert.Empty(warnings.All);
-        Assert.Empty(host.Told!.Warnings);
+        Assert.Empty(host.Reported!.Warnings);
     }
 
     private sealed class HostOf(GroupGateway group) : SiloHost
     {
-        public SiloReport? Told { get; private set; }
+        public SiloReport? Reported { get; private set; }
 
         public override bool IsReady => true;
 
@@ -254,7 +258,7 @@ public sealed class SiloWarningChecksTests : IDisposable
 
         protected override Welcome? Welcome => null;
 
-        public override void Tell(SiloReport report) => Told = report;
+        public override void Notify(SiloReport report) => Reported = report;
 
         public override ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }

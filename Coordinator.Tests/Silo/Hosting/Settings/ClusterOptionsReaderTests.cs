@@ -99,10 +99,10 @@ public sealed class ClusterOptionsReaderTests
     [InlineData("Cluster:Silos:0:Name", "x", "Coordinator:Cluster:Silos:0:Name is not a known option")]
     public void An_invalid_cluster_option_is_reported(string name, string value, string expected)
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => Read([.. Good, (name, value)]));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.Contains(expected, refusal.Message, StringComparison.Ordinal);
-        Assert.DoesNotContain("sixteen bytes", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => Read([.. Good, (name, value)]));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.Contains(expected, rejection.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("sixteen bytes", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -126,8 +126,8 @@ public sealed class ClusterOptionsReaderTests
     [Fact]
     public void A_missing_config_file_is_named_in_the_error()
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config=/nowhere/silo.json"]));
-        Assert.Contains("/nowhere/silo.json", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config=/nowhere/silo.json"]));
+        Assert.Contains("/nowhere/silo.json", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -142,7 +142,8 @@ public sealed class ClusterOptionsReaderTests
             if (isRead)
                 Assert.Equal("/süd", OptionsReader.Read(SiloConfiguration.Load(["--config", file])).DataFolder);
             else
-                Assert.Contains("not encoded in UTF-8", Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
+                Assert.Contains("not encoded in UTF-8",
+                    Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
         }
         finally
         {

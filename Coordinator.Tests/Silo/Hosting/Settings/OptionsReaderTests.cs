@@ -25,7 +25,7 @@ public sealed class OptionsReaderTests
     public void The_library_has_the_same_defaults_as_the_executable()
     {
         ServerOptions read = Read().ToServerOptions();
-        Assert.Equal(read, new() { DataFolder = read.DataFolder, Witness = read.Witness, Interfaces = read.Interfaces, Peers = read.Peers });
+        Assert.Equal(read, new() { DataFolder = read.DataFolder, DurabilityMarker = read.DurabilityMarker, Interfaces = read.Interfaces, Peers = read.Peers });
         OrleansHostOptions orleans = Read().Orleans!, defaults = new();
         Assert.Equal((orleans.ClusterId, orleans.ServiceId, orleans.SiloName), (defaults.ClusterId, defaults.ServiceId, defaults.SiloName));
     }
@@ -74,10 +74,10 @@ public sealed class OptionsReaderTests
     [InlineData("Listen", "http://*:7400", "AllowInsecure")]
     public void The_error_for_an_invalid_value_names_the_option_and_the_allowed_values(string name, string value, string allowed)
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => Read((name, value)));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.Contains($"Coordinator:{name} is", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(allowed, refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => Read((name, value)));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.Contains($"Coordinator:{name} is", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(allowed, rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -86,16 +86,17 @@ public sealed class OptionsReaderTests
     [InlineData("Listen:Port")]
     public void An_unknown_key_is_rejected_and_the_known_keys_are_listed(string key)
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => Read((key, "x")));
-        Assert.Contains($"Coordinator:{key} is not a known option", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(", Listen, ", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => Read((key, "x")));
+        Assert.Contains($"Coordinator:{key} is not a known option", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(", Listen, ", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("ConnectionString")]
     [InlineData("ConnectionStrings:Coordinator")]
     public void A_misplaced_connection_string_is_reported_with_the_correct_location(string key) => Assert.Contains(
-        "belongs in ConnectionStrings:Coordinator, outside this section", Assert.Throws<StartupException>(() => Read((key, "x"))).Message, StringComparison.Ordinal);
+        "belongs in ConnectionStrings:Coordinator, outside this section",
+        Assert.Throws<StartupException>(() => Read((key, "x"))).Message, StringComparison.Ordinal);
 
     [Fact]
     public void The_group_count_also_applies_to_a_restore()
@@ -108,8 +109,8 @@ public sealed class OptionsReaderTests
     [Fact]
     public void All_problems_are_reported_together()
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => Read(("Peers", "x"), ("AllowInsecure", "x"), ("X", "x")));
-        Assert.Equal(3, refusal.Message.Split('\n').Length);
+        StartupException rejection = Assert.Throws<StartupException>(() => Read(("Peers", "x"), ("AllowInsecure", "x"), ("X", "x")));
+        Assert.Equal(3, rejection.Message.Split('\n').Length);
     }
 
     [Fact]
@@ -132,7 +133,8 @@ public sealed class OptionsReaderTests
     }
 
     [Fact]
-    public void A_day_can_be_written_as_24_hours() => Assert.Equal(TimeSpan.FromDays(1), Read(("Backup:Folder", "kept"), ("Backup:Every", "24:00:00")).Backup!.Every);
+    public void A_day_can_be_written_as_24_hours() =>
+        Assert.Equal(TimeSpan.FromDays(1), Read(("Backup:Folder", "kept"), ("Backup:Every", "24:00:00")).Backup!.Every);
 
     [Fact]
     public void A_malformed_connection_string_is_rejected_without_being_echoed()
@@ -140,9 +142,9 @@ public sealed class OptionsReaderTests
         IConfiguration configuration = new ConfigurationBuilder()
             .AddInMemoryCollection([new("ConnectionStrings:Coordinator", "Host=x;Pasword=secret")])
             .Build();
-        StartupException refusal = Assert.Throws<StartupException>(() => OptionsReader.Read(configuration));
-        Assert.Contains("ConnectionStrings:Coordinator", refusal.Message, StringComparison.Ordinal);
-        Assert.DoesNotContain("secret", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => OptionsReader.Read(configuration));
+        Assert.Contains("ConnectionStrings:Coordinator", rejection.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", rejection.Message, StringComparison.Ordinal);
     }
 
     private static CoordinatorOptions Read(params (string Name, string Value)[] settings) => OptionsReader.Read(

@@ -27,9 +27,9 @@ public sealed class RestoreOptionsTests
     [InlineData("specified more than once", "--restore", "a", "--restore=b")]
     public void Invalid_restore_options_are_rejected_with_a_message_that_names_the_problem(string named, params string[] args)
     {
-        StartupException refusal = Assert.Throws<StartupException>(() => Read(args));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.Contains(named, refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => Read(args));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.Contains(named, rejection.Message, StringComparison.Ordinal);
     }
 
     private static CoordinatorOptions Read(params string[] args)

@@ -73,9 +73,9 @@ public sealed class TypedValuesTests : IDisposable
     [Fact]
     public void An_unknown_log_level_is_rejected_and_the_valid_levels_are_listed()
     {
-        StartupException refusal = Assert.Throws<StartupException>(
+        StartupException rejection = Assert.Throws<StartupException>(
             () => OptionsReader.Read(Configuration(("Logging:LogLevel:Microsoft", "loud"))));
-        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": expected one of Trace, Debug, Information", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": expected one of Trace, Debug, Information", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -86,10 +86,10 @@ public sealed class TypedValuesTests : IDisposable
     {
         string file = Path.Combine(_folder, "silo.json");
         File.WriteAllText(file, text);
-        StartupException refusal = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file]));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.StartsWith(file, refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(place, refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file]));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.StartsWith(file, rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(place, rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -42,13 +42,13 @@ public sealed class UnusedSettingsTests : IDisposable
     public async Task Unused_settings_prevent_bootstrap_but_not_the_start_of_an_existing_cluster()
     {
         CoordinatorOptions options = OptionsReader.Read(FromEnvironment([$"Coordinator__DataFolder={_folder}", "COORDINATOR_GROUPS=16"]));
-        StartupException refusal = await Assert.ThrowsAsync<StartupException>(() => FoundingCheck.CheckAsync(options));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.Contains("COORDINATOR_GROUPS", refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = await Assert.ThrowsAsync<StartupException>(() => BootstrapCheck.CheckAsync(options));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.Contains("COORDINATOR_GROUPS", rejection.Message, StringComparison.Ordinal);
 
         Directory.CreateDirectory(Path.Combine(_folder, "postgres", "cluster"));
         File.WriteAllText(Path.Combine(_folder, "postgres", "cluster", "PG_VERSION"), "17\n");
-        await FoundingCheck.CheckAsync(options);
+        await BootstrapCheck.CheckAsync(options);
     }
 
     private static ConfigurationRoot FromEnvironment(IEnumerable<string> lines)

@@ -14,7 +14,7 @@ internal static class AccessChecks
     /// </summary>
     public static ErrorCode Check(AccessControl access, Command command)
     {
-        if (command.Identity is { Operator: true } || IsOfTheGroup(command.OperationCase))
+        if (command.Identity is { Operator: true } || IsInternalOperation(command.OperationCase))
             return ErrorCode.Ok;
         if (IsAdministration(command.OperationCase))
             return CodeOf(command.Identity, access.MayAdminister(command.Identity));
@@ -73,7 +73,7 @@ internal static class AccessChecks
     /// Returns whether an operation is internal and therefore needs no permission check here. Either the leader
     /// proposes the operation itself, or a silo proposes it after checking the operator's permission.
     /// </summary>
-    private static bool IsOfTheGroup(Command.OperationOneofCase operation) => operation
+    private static bool IsInternalOperation(Command.OperationOneofCase operation) => operation
         is Command.OperationOneofCase.KeepAlive or Command.OperationOneofCase.AdvanceTime or Command.OperationOneofCase.CheckState
         or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.ChangePeers;
 

@@ -14,7 +14,7 @@ namespace Coordinator.Replica.State;
 /// </param>
 internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>? featureLevel = null)
 {
-    private const int PrincipalsMax = 10_000;
+    private const int MaxPrincipals = 10_000;
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
     // A cache of principals. It is used only for lookups and never enumerated, so its nondeterministic order cannot
@@ -57,7 +57,7 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
         if (_principals.TryGetValue(key, out Principal? known))
             return known;
         // Clearing the full cache is safe, because sessions and leases keep their own references to their principals.
-        if (_principals.Count >= PrincipalsMax)
+        if (_principals.Count >= MaxPrincipals)
         {
             _principals.Clear();
             _latest.Clear();

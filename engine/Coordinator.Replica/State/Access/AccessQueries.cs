@@ -7,29 +7,29 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class AccessQueries
 {
-    public static ErrorCode Answer(CoordinationState state, Query query, long nowUs, QueryAnswer answer)
+    public static ErrorCode Response(CoordinationState state, Query query, long nowUs, QueryAnswer response)
     {
         switch (query.QueryCase)
         {
             case Query.QueryOneofCase.GetAccessPolicy:
-                answer.AccessPolicy = state.Access.Policy;
+                response.AccessPolicy = state.Access.Policy;
                 break;
             case Query.QueryOneofCase.CheckAccess when query.CheckAccess.Permission == Permission.None:
-                answer.AccessPolicy = RightsOf(state.Access, query.Identity);
+                response.AccessPolicy = RightsOf(state.Access, query.Identity);
                 break;
             case Query.QueryOneofCase.FindAccessToken:
                 if (state.AccessTokens.Find(query.FindAccessToken.Hash) is not { } found)
                     return ErrorCode.TokenNotFound;
-                answer.AccessTokens.Add(AccessTokenTable.Describe(found));
+                response.AccessTokens.Add(AccessTokenTable.Describe(found));
                 break;
             case Query.QueryOneofCase.ListAccessTokens:
-                ListTokens(state, query.ListAccessTokens, answer);
+                ListTokens(state, query.ListAccessTokens, response);
                 break;
             case Query.QueryOneofCase.ListAudit:
-                ListAudit(state, query.ListAudit, nowUs, answer);
+                ListAudit(state, query.ListAudit, nowUs, response);
                 break;
             case Query.QueryOneofCase.ListQuotas:
-                QuotaQueries.Answer(state, query, answer);
+                QuotaQueries.Response(state, query, response);
                 break;
         }
         return ErrorCode.Ok;
@@ -43,7 +43,7 @@ internal static class AccessQueries
         return rights;
     }
 
-    private static void ListTokens(CoordinationState state, ListAccessTokens list, QueryAnswer answer)
+    private static void ListTokens(CoordinationState state, ListAccessTokens list, QueryAnswer response)
     {
         var page = new StateQueries.Page(list.Limit);
         foreach (AccessToken token in state.AccessTokens.ById.After(list.AfterTokenId))
@@ -51,14 +51,14 @@ internal static class AccessQueries
             AccessTokenInfo info = AccessTokenTable.Describe(token);
             if (!page.Takes(info.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 return;
             }
-            answer.AccessTokens.Add(info);
+            response.AccessTokens.Add(info);
         }
     }
 
-    private static void ListAudit(CoordinationState state, ListAudit list, long nowUs, QueryAnswer answer)
+    private static void ListAudit(CoordinationState state, ListAudit list, long nowUs, QueryAnswer response)
     {
         var page = new StateQueries.Page(list.Limit);
         long untilMs = list.ToUnixMs == 0 ? long.MaxValue : list.ToUnixMs;
@@ -69,10 +69,10 @@ internal static class AccessQueries
             AuditRecord record = AuditLog.Describe(entry, nowUs);
             if (!page.Takes(record.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 return;
             }
-            answer.Audit.Add(record);
+            response.Audit.Add(record);
         }
     }
 }

@@ -18,7 +18,7 @@ internal sealed record AccessToken(
 /// </remarks>
 internal sealed class AccessTokenTable
 {
-    public const int TokensMax = 10_000;
+    public const int MaxTokens = 10_000;
 
     /// <summary>How long a token is retained after it has expired.</summary>
     private const long KeptAfterEndMs = 30L * 24 * 3600 * 1000;
@@ -43,10 +43,10 @@ internal sealed class AccessTokenTable
             Forget(forgettableMs);
         // Expiration is judged by the clock of the silo that creates the new token, and that clock may be wrong.
         // Therefore, remove an expired token only when the table is full, and remove only one.
-        else if (_byId.Count >= TokensMax && FindFirstEnded(forgettableMs) is { } ended)
+        else if (_byId.Count >= MaxTokens && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
-        if (_byId.Count >= TokensMax)
-            return OperationResult.Refused(ErrorCode.TooManyTokens);
+        if (_byId.Count >= MaxTokens)
+            return OperationResult.Rejected(ErrorCode.TooManyTokens);
         Add(new AccessToken(
             context.Index, create.Hash, create.Identity, [.. create.Groups], create.CreatedUnixMs, create.ExpiresUnixMs, createdBy,
             create.Note));
@@ -56,7 +56,7 @@ internal sealed class AccessTokenTable
     public OperationResult End(long id, out AccessToken? ended)
     {
         if (!_byId.TryGet(id, out ended))
-            return OperationResult.Refused(ErrorCode.TokenNotFound);
+            return OperationResult.Rejected(ErrorCode.TokenNotFound);
         Remove(ended);
         return OperationResult.Done(id);
     }

@@ -53,7 +53,7 @@ internal sealed class AuditLog : ILargeList
 {
     public const int KeptByDefault = 10_000;
 
-    private const int DroppedMin = 1024;
+    private const int MinDropped = 1024;
 
     private const int PieceEntries = 256;
 
@@ -114,7 +114,7 @@ internal sealed class AuditLog : ILargeList
             context.UnixMs, context.Level >= FeatureLevels.TimesOfDay ? sessionMetadata : ""));
         for (int keptFrom = _entries.Count - (kept == 0 ? KeptByDefault : kept); _start < keptFrom; _start++)
             _contentsHash -= _entries[_start].StateHash();
-        if (_start < Math.Max(DroppedMin, Count))
+        if (_start < Math.Max(MinDropped, Count))
             return;
         _entries.RemoveRange(0, _start);
         _start = 0;

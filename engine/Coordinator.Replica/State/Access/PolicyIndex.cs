@@ -54,7 +54,8 @@ internal sealed class PolicyIndex
         public Named(IEnumerable<(T What, RepeatedField<string> Identities, RepeatedField<string> Groups, bool Everybody)> all)
         {
             var list = all.ToList();
-            _ofIdentities = list.SelectMany(one => one.Identities, (one, name) => (name, one.What)).ToLookup(one => one.name, one => one.What, StringComparer.Ordinal);
+            _ofIdentities = list.SelectMany(one => one.Identities, (one, name) => (name, one.What))
+                .ToLookup(one => one.name, one => one.What, StringComparer.Ordinal);
             _ofGroups = list.SelectMany(one => one.Groups, (one, name) => (name, one.What)).ToLookup(one => one.name, one => one.What, StringComparer.Ordinal);
             OfEverybody = [.. list.Where(one => one.Everybody).Select(one => one.What)];
         }

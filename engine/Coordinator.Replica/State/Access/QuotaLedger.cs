@@ -146,7 +146,7 @@ internal sealed class QuotaLedger
                 exceeded = Describe(use, kind, limit);
         }
         foreach ((QuotaCount use, _, _) in _steps)
-            ForgetIfNothing(use);
+            RemoveIfUnused(use);
         _steps.Clear();
         return exceeded;
     }
@@ -161,9 +161,9 @@ internal sealed class QuotaLedger
     /// </summary>
     public string? FindDrift(CoordinationState state)
     {
-        var anew = new QuotaLedger();
-        anew.Restart(state);
-        (string counted, string there) = (ToString(), anew.ToString());
+        var again = new QuotaLedger();
+        again.Restart(state);
+        (string counted, string there) = (ToString(), again.ToString());
         return counted == there ? null : $"The tracked quota usage is\n{counted}but the actual usage is\n{there}";
     }
 
@@ -215,7 +215,7 @@ internal sealed class QuotaLedger
         if (_isTrying)
             _steps.Add((use, kind, amount));
         else
-            ForgetIfNothing(use);
+            RemoveIfUnused(use);
     }
 
     private QuotaCount UseOf(string identity)
@@ -225,7 +225,7 @@ internal sealed class QuotaLedger
         return use;
     }
 
-    private void ForgetIfNothing(QuotaCount use)
+    private void RemoveIfUnused(QuotaCount use)
     {
         if (use.Prefix is null && use.IsNothing)
             _identities.Remove(use.Identity);

@@ -7,26 +7,26 @@ internal static class QuotaQueries
 {
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
-    public static void Answer(CoordinationState state, Query query, QueryAnswer answer)
+    public static void Response(CoordinationState state, Query query, QueryAnswer response)
     {
         ListQuotas list = query.ListQuotas;
-        answer.QuotasEnforced = state.Access.IsEnabled;
+        response.QuotasEnforced = state.Access.IsEnabled;
         if (state.Access.Policy.Quotas.Count == 0)
             return;
         Principal who = state.Access.PrincipalOf(query.Identity);
         if (!list.HasAfterIdentity)
         {
-            answer.Quotas.Add(state.Quotas.Prefixes
+            response.Quotas.Add(state.Quotas.Prefixes
                 .Where(use => !list.Own || IsOwn(state.Access, who, use.Prefix!))
                 .Select(use => Describe(use, use.Limits!)));
         }
         if (list.Own)
-            answer.Quotas.Add(Describe(state.Quotas.UseOf(who), who.LimitsOf(state.Access.Index)));
+            response.Quotas.Add(Describe(state.Quotas.UseOf(who), who.LimitsOf(state.Access.Index)));
         else
-            ListIdentities(state, list, answer);
+            ListIdentities(state, list, response);
     }
 
-    private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer answer)
+    private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer response)
     {
         // An identity's limits depend on its user groups, which the replicated state knows only from the identity's
         // sessions.
@@ -42,13 +42,13 @@ internal static class QuotaQueries
             Principal owner = owners.GetValueOrDefault(use.Identity) is { IsOperator: false } known
                 ? known
                 : state.Access.PrincipalOf(use.Identity, [], isOperator: false);
-            QuotaUse told = Describe(use, owner.LimitsOf(state.Access.Index));
-            if (!page.Takes(told.CalculateSize()))
+            QuotaUse reported = Describe(use, owner.LimitsOf(state.Access.Index));
+            if (!page.Takes(reported.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 return;
             }
-            answer.Quotas.Add(told);
+            response.Quotas.Add(reported);
         }
     }
 
@@ -61,9 +61,9 @@ internal static class QuotaQueries
 
     private static QuotaUse Describe(QuotaCount use, QuotaLimits limits)
     {
-        var told = new QuotaUse { Identity = use.Identity };
+        var reported = new QuotaUse { Identity = use.Identity };
         if (use.Prefix is { } prefix)
-            told.Prefix = prefix;
+            reported.Prefix = prefix;
         foreach (QuotaKind kind in QuotaLimits.Kinds)
         {
             if (use[kind] == 0 && limits[kind] is null)
@@ -71,8 +71,8 @@ internal static class QuotaQueries
             var amount = new QuotaAmount { Kind = kind, Used = use[kind] };
             if (limits[kind] is { } limit)
                 amount.Limit = limit;
-            told.Amounts.Add(amount);
+            reported.Amounts.Add(amount);
         }
-        return told;
+        return reported;
     }
 }

@@ -47,12 +47,12 @@ internal sealed class ConfigCommands(ConfigStore store)
                 put.HasExpectedVersion ? put.ExpectedVersion : null,
                 put.HasExpectedModifyRevision ? put.ExpectedModifyRevision : null))
         {
-            return OperationResult.Refused(ErrorCode.ConditionFailed);
+            return OperationResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         if (draft.Put(put, session) is not ErrorCode.Ok and var error)
-            return OperationResult.Refused(error);
+            return OperationResult.Rejected(error);
         OperationResult result = Commit(draft, context);
         return result.Error == ErrorCode.Ok ? result with { Version = draft.Find(put.Key)!.Version } : result;
     }
@@ -65,11 +65,11 @@ internal sealed class ConfigCommands(ConfigStore store)
                 delete.HasExpectedVersion ? delete.ExpectedVersion : null,
                 delete.HasExpectedModifyRevision ? delete.ExpectedModifyRevision : null))
         {
-            return OperationResult.Refused(ErrorCode.ConditionFailed);
+            return OperationResult.Rejected(ErrorCode.ConditionFailed);
         }
 
         if (before is null)
-            return OperationResult.Refused(ErrorCode.KeyNotFound);
+            return OperationResult.Rejected(ErrorCode.KeyNotFound);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         draft.Delete(delete.Key, session, out _);
         return Commit(draft, context);
@@ -78,9 +78,9 @@ internal sealed class ConfigCommands(ConfigStore store)
     private OperationResult Compact(long revision)
     {
         if (revision > store.Revision)
-            return OperationResult.Refused(ErrorCode.RevisionInFuture);
+            return OperationResult.Rejected(ErrorCode.RevisionInFuture);
         if (revision <= store.History.CompactedRevision)
-            return OperationResult.Refused(ErrorCode.Compacted);
+            return OperationResult.Rejected(ErrorCode.Compacted);
         store.History.Compact(revision);
         return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
@@ -88,7 +88,7 @@ internal sealed class ConfigCommands(ConfigStore store)
     private OperationResult RollBack(RollBackConfig rollBack, in ApplyContext context)
     {
         if (store.WhyUnreadable(rollBack.Revision) is { } unreadable)
-            return OperationResult.Refused(unreadable);
+            return OperationResult.Rejected(unreadable);
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         SortedBlocks<string, ChangeQueue, OrdinalOrder>.Cursor keys = store.History.ByKey.From(rollBack.Prefix);
         while (keys.MoveNext() && keys.Key.StartsWith(rollBack.Prefix, StringComparison.Ordinal))
@@ -97,7 +97,7 @@ internal sealed class ConfigCommands(ConfigStore store)
                 continue;
             ErrorCode error = RollBack(draft, keys.Key, then);
             if (error != ErrorCode.Ok)
-                return OperationResult.Refused(error);
+                return OperationResult.Rejected(error);
         }
         return Commit(draft, context);
     }

@@ -107,6 +107,6 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
         long version = (before?.Version ?? 0) + 1;
         long created = before?.CreateRevision ?? Revision;
         _changes[key] = ConfigRecord.Of(
-            value, store.OneInstance(contentType), version, created, Revision, sessionId, caller is { IsOperator: false } ? caller.Name : null, unixMs);
+            value, store.InternContentType(contentType), version, created, Revision, sessionId, caller is { IsOperator: false } ? caller.Name : null, unixMs);
     }
 }

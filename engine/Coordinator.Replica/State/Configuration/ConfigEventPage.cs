@@ -29,7 +29,7 @@ internal readonly record struct ConfigEventPage(
     /// The maximum number of changes that are examined for one batch of watch events, which bounds the duration of a
     /// read. The last revision is always completed, even if that exceeds the limit.
     /// </summary>
-    public const int ChangesReadMax = 10_000;
+    public const int MaxChangesRead = 10_000;
 
     private const int EventBytes = 64;
 
@@ -38,19 +38,19 @@ internal readonly record struct ConfigEventPage(
     /// revisions.
     /// </summary>
     /// <param name="key">The key or prefix. An empty prefix matches all keys.</param>
-    /// <param name="bytesMax">
+    /// <param name="maxBytes">
     /// The target size of the batch. The batch ends after the revision that makes it exceed this size, so a read always
     /// makes progress.
     /// </param>
     public static ConfigEventPage Read(
-        ConfigStore store, string key, bool isPrefix, long fromRevision, int bytesMax, bool withPrevious)
+        ConfigStore store, string key, bool isPrefix, long fromRevision, int maxBytes, bool withPrevious)
     {
         // A watcher that has seen everything waits at the revision after the current one.
         if (fromRevision > store.Revision + 1)
             return new ConfigEventPage(ErrorCode.RevisionInFuture, [], fromRevision);
         if (fromRevision <= store.History.CompactedRevision)
             return new ConfigEventPage(ErrorCode.Compacted, [], fromRevision);
-        var reader = new Reader(bytesMax, withPrevious);
+        var reader = new Reader(maxBytes, withPrevious);
         if (isPrefix)
         {
             for (int i = store.History.FirstAbove(fromRevision - 1); i < store.History.Count; i++)
@@ -81,9 +81,9 @@ internal readonly record struct ConfigEventPage(
     /// </summary>
     /// <param name="noted">All changes that match the watch, oldest first.</param>
     public static ConfigEventPage Of(
-        ConfigStore store, IReadOnlyList<ConfigChange> noted, long fromRevision, int bytesMax, bool withPrevious)
+        ConfigStore store, IReadOnlyList<ConfigChange> noted, long fromRevision, int maxBytes, bool withPrevious)
     {
-        var reader = new Reader(bytesMax, withPrevious, store.History.CompactedRevision);
+        var reader = new Reader(maxBytes, withPrevious, store.History.CompactedRevision);
         foreach (ConfigChange change in noted)
         {
             if (change.Revision < fromRevision)
@@ -96,13 +96,13 @@ internal readonly record struct ConfigEventPage(
     }
 
     /// <summary>Collects configuration changes into one batch of watch events.</summary>
-    /// <param name="bytesMax">The target size of the batch.</param>
+    /// <param name="maxBytes">The target size of the batch.</param>
     /// <param name="withPrevious">Whether to include the previous records.</param>
     /// <param name="throughRevision">
     /// The last compacted revision. The batch does not end before this revision, because a later read could not get
     /// those changes from the history.
     /// </param>
-    private sealed class Reader(int bytesMax, bool withPrevious, long throughRevision = 0)
+    private sealed class Reader(int maxBytes, bool withPrevious, long throughRevision = 0)
     {
         private readonly List<RevisionEvents> _revisions = [];
         private List<KeyEvent> _events = [];
@@ -114,7 +114,7 @@ internal readonly record struct ConfigEventPage(
         public bool EndsBefore(long revision)
         {
             bool isBetween = _looked > 0 && revision != _revision;
-            bool isFull = (_bytes >= bytesMax || _looked >= ChangesReadMax) && revision > throughRevision;
+            bool isFull = (_bytes >= maxBytes || _looked >= MaxChangesRead) && revision > throughRevision;
             _revision = revision;
             _looked++;
             return isBetween && isFull;

@@ -5,26 +5,26 @@ namespace Coordinator.Replica.State;
 /// <summary>Serves configuration queries for the current revision or a retained revision.</summary>
 internal static class ConfigQueries
 {
-    public static ErrorCode Get(ConfigStore store, GetConfig get, QueryAnswer answer)
+    public static ErrorCode Get(ConfigStore store, GetConfig get, QueryAnswer response)
     {
-        if (WhyUnreadable(store, get.Revision, answer) is { } unreadable)
+        if (WhyUnreadable(store, get.Revision, response) is { } unreadable)
             return unreadable;
         ConfigRecord? record = store.Find(get.Key);
         if (get.Revision != 0 && store.History.ChangedSince(get.Key, get.Revision, out ConfigRecord? then))
             record = then;
         if (record is null)
             return ErrorCode.KeyNotFound;
-        answer.Entries.Add(Describe(get.Key, record, keysOnly: false));
+        response.Entries.Add(Describe(get.Key, record, keysOnly: false));
         return ErrorCode.Ok;
     }
 
-    public static ErrorCode List(ConfigStore store, ListConfig list, QueryAnswer answer)
+    public static ErrorCode List(ConfigStore store, ListConfig list, QueryAnswer response)
     {
-        if (WhyUnreadable(store, list.Revision, answer) is { } unreadable)
+        if (WhyUnreadable(store, list.Revision, response) is { } unreadable)
             return unreadable;
         if (list.CountOnly && list.Revision == 0)
         {
-            answer.Count = StateQueries.Start(store.Records, list.Prefix, list.AfterKey)
+            response.Count = StateQueries.Start(store.Records, list.Prefix, list.AfterKey)
                 .CountWhile(key => key.StartsWith(list.Prefix, StringComparison.Ordinal));
             return ErrorCode.Ok;
         }
@@ -34,41 +34,41 @@ internal static class ConfigQueries
         {
             if (list.CountOnly)
             {
-                answer.Count++;
+                response.Count++;
                 continue;
             }
             ConfigRecord record = records.Current;
             if (!page.Takes(records.Key.Length + (list.KeysOnly ? 0 : record.ValueSpan.Length) + record.ContentType.Length))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.Entries.Add(Describe(records.Key, record, list.KeysOnly));
+            response.Entries.Add(Describe(records.Key, record, list.KeysOnly));
         }
         return ErrorCode.Ok;
     }
 
-    public static QueryAnswer FindRevision(ConfigStore store, FindRevision find, QueryAnswer answer)
+    public static QueryAnswer FindRevision(ConfigStore store, FindRevision find, QueryAnswer response)
     {
         if (store.History.FindAt(find.UnixMs, out long other) is not { } found)
         {
-            answer.Error = ErrorCode.Compacted;
-            answer.CompactedRevision = store.History.Oldest.Revision;
-            answer.RevisionUnixMs = store.History.Oldest.UnixMs;
-            answer.Message = answer.RevisionUnixMs == 0
+            response.Error = ErrorCode.Compacted;
+            response.CompactedRevision = store.History.Oldest.Revision;
+            response.RevisionUnixMs = store.History.Oldest.UnixMs;
+            response.Message = response.RevisionUnixMs == 0
                 ? "Change times are not recorded yet. Recording starts when the upgrade to feature level 10 is confirmed."
                 : "The configuration history for that time has been compacted.";
         }
         else if (other != 0)
         {
-            answer.Error = ErrorCode.InvalidRequest;
-            answer.Message = $"That time is ambiguous because the server clocks were set back. Specify the revision instead: {other} or {found.Revision}.";
+            response.Error = ErrorCode.InvalidRequest;
+            response.Message = $"That time is ambiguous because the server clocks were set back. Specify the revision instead: {other} or {found.Revision}.";
         }
         else
         {
-            (answer.Revision, answer.RevisionUnixMs) = (found.Revision, found.UnixMs);
+            (response.Revision, response.RevisionUnixMs) = (found.Revision, found.UnixMs);
         }
-        return answer;
+        return response;
     }
 
     public static ConfigEntry Describe(string key, ConfigRecord record, bool keysOnly)
@@ -88,11 +88,11 @@ internal static class ConfigQueries
         return entry;
     }
 
-    private static ErrorCode? WhyUnreadable(ConfigStore store, long revision, QueryAnswer answer)
+    private static ErrorCode? WhyUnreadable(ConfigStore store, long revision, QueryAnswer response)
     {
         ErrorCode? why = revision == 0 ? null : store.WhyUnreadable(revision);
         if (why == ErrorCode.Compacted)
-            answer.CompactedRevision = store.History.CompactedRevision;
+            response.CompactedRevision = store.History.CompactedRevision;
         return why;
     }
 }

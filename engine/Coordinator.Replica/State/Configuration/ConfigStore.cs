@@ -106,7 +106,7 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
     public void Restore(string key, ConfigRecord record) => Insert(key, record, isNew: true);
 
     /// <summary>Interns a content type, because a few content types are shared by many keys.</summary>
-    public string OneInstance(string contentType)
+    public string InternContentType(string contentType)
     {
         if (_contentTypes.TryGetValue(contentType, out string? kept))
             return kept;

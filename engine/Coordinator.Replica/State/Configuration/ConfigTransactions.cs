@@ -15,16 +15,16 @@ internal sealed class ConfigTransactions(ConfigStore store)
         bool holds = transaction.Compares.All(compare => Holds(compare, store.Find(compare.Key)));
         var draft = new ConfigDraft(store, context.UnixMs, context.Caller);
         var operations = new List<ConfigOperationResult>();
-        int answerBytes = 0;
+        int responseBytes = 0;
         foreach (ConfigOperation operation in holds ? transaction.Then : transaction.Else)
         {
             var result = new ConfigOperationResult();
             ErrorCode error = Execute(operation, draft, session, result);
-            answerBytes += result.Entry is { } entry ? entry.CalculateSize() : 0;
-            if (error == ErrorCode.Ok && answerBytes > Limits.TransactionAnswerBytesMax)
+            responseBytes += result.Entry is { } entry ? entry.CalculateSize() : 0;
+            if (error == ErrorCode.Ok && responseBytes > Limits.TransactionAnswerBytesMax)
                 error = ErrorCode.AnswerTooLarge;
             if (error != ErrorCode.Ok)
-                return OperationResult.Refused(error);
+                return OperationResult.Rejected(error);
             operations.Add(result);
         }
         if (store.FindExceeded(draft, context.Caller) is { } exceeded)

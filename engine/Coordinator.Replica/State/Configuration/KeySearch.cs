@@ -9,11 +9,12 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class KeySearch
 {
-    public static QueryAnswer Answer(ConfigStore store, FindKeys find, QueryAnswer answer)
+    public static QueryAnswer Response(ConfigStore store, FindKeys find, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
-        int looks = HoldingSearch.LooksMax;
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
+        int looks = HoldingSearch.MaxLooks;
+        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders
+            && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
             ? store.Records.From(Behind(find.AfterKey))
             : StateQueries.Start(store.Records, find.Prefix, find.AfterKey);
         while (records.MoveNext() && records.Key.StartsWith(find.Prefix, StringComparison.Ordinal))
@@ -21,7 +22,7 @@ internal static class KeySearch
             string key = records.Key;
             if (looks-- == 0)
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
             int slash = find.Folders ? key.IndexOf('/', find.Prefix.Length) : -1;
@@ -32,16 +33,16 @@ internal static class KeySearch
             {
                 if (!page.Takes(entry.CalculateSize()))
                 {
-                    answer.More = true;
+                    response.More = true;
                     break;
                 }
-                answer.Entries.Add(entry);
+                response.Entries.Add(entry);
             }
-            answer.LastName = entry.Key;
+            response.LastName = entry.Key;
             if (slash >= 0)
                 records = store.Records.From(Behind(entry.Key));
         }
-        return answer;
+        return response;
     }
 
     /// <summary>

@@ -11,7 +11,7 @@ internal sealed class EndedList(int kept) : ILargeList
     /// The maximum total number of characters in the names and labels of the retained records. If this limit is
     /// exceeded, the oldest records are evicted early.
     /// </summary>
-    public const long LengthMax = 4 * 1024 * 1024;
+    public const long MaxLength = 4 * 1024 * 1024;
 
     public const int BlockSize = 256;
 
@@ -43,7 +43,7 @@ internal sealed class EndedList(int kept) : ILargeList
         _last.Add(holding);
         Count++;
         _length += holding.Length;
-        while (_blocks.Count > 1 && (Count - _blocks.Peek().Count >= kept || _length > LengthMax))
+        while (_blocks.Count > 1 && (Count - _blocks.Peek().Count >= kept || _length > MaxLength))
         {
             Block oldest = _blocks.Dequeue();
             Count -= oldest.Count;

@@ -9,25 +9,25 @@ internal static class EndedSearch
     /// The maximum number of current holders in a response. The limit is needed because a semaphore can have a million
     /// holders.
     /// </summary>
-    private const int HeldMax = 100;
+    private const int MaxHeld = 100;
 
-    public static QueryAnswer Answer(HoldingTable holdings, ListPastHoldings list, QueryAnswer answer)
+    public static QueryAnswer Response(HoldingTable holdings, ListPastHoldings list, QueryAnswer response)
     {
         if (list.Name.Length > 0 && list.BeforeNumber == 0)
-            answer.PastHoldings.AddRange(HeldNow(holdings, list).Where(held => WasThere(held, list)).Take(HeldMax));
+            response.PastHoldings.AddRange(HeldNow(holdings, list).Where(held => OverlapsPeriod(held, list)).Take(MaxHeld));
         var page = new StateQueries.Page(list.Limit);
         foreach (PastHolding one in holdings.Ended.Before(list.BeforeNumber).Where(ended => IsWanted(ended, list)).Select(HoldingQueries.Describe))
         {
-            if (!WasThere(one, list))
+            if (!OverlapsPeriod(one, list))
                 continue;
             if (!page.Takes(one.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.PastHoldings.Add(one);
+            response.PastHoldings.Add(one);
         }
-        return answer;
+        return response;
     }
 
     private static bool IsWanted(in EndedHolding ended, ListPastHoldings list) =>
@@ -38,7 +38,7 @@ internal static class EndedSearch
     /// Returns whether a grant overlaps the requested period. The grant's recorded start time can be later than its end
     /// time if the wall clock was set back.
     /// </summary>
-    private static bool WasThere(PastHolding one, ListPastHoldings list)
+    private static bool OverlapsPeriod(PastHolding one, ListPastHoldings list)
     {
         long toMs = one.ToUnixMs == 0 && one.Number == 0 ? long.MaxValue : one.ToUnixMs;
         return (list.FromUnixMs == 0 || Math.Max(one.FromUnixMs, toMs) >= list.FromUnixMs)

@@ -9,18 +9,18 @@ internal static class HoldingQueries
     /// The maximum size of the holders and waiters in one response, which must fit in a frame. A semaphore can have a
     /// million holders.
     /// </summary>
-    public const int BytesMax = 7 * 1024 * 1024;
+    public const int MaxBytes = 7 * 1024 * 1024;
 
     /// <summary>The maximum size of the tag and length prefix of a holder or waiter.</summary>
     private const int ItemOverhead = 4;
 
     /// <summary>Describes a resource.</summary>
     /// <param name="upTo">The last waiter to include. This waiter is always included.</param>
-    /// <param name="bytesMax">The size limit. Holders and waiters beyond it are only counted.</param>
+    /// <param name="maxBytes">The size limit. Holders and waiters beyond it are only counted.</param>
     /// <param name="asked">
     /// Identifies a session whose grants are included even if others are omitted, or <see langword="null"/> for none.
     /// </param>
-    public static LockInfo Describe(Resource resource, long nowUs, Claim? upTo = null, int bytesMax = BytesMax, GetLock? asked = null)
+    public static LockInfo Describe(Resource resource, long nowUs, Claim? upTo = null, int maxBytes = MaxBytes, GetLock? asked = null)
     {
         var info = new LockInfo
         {
@@ -30,20 +30,20 @@ internal static class HoldingQueries
             DelayUs = resource.Delay is { } delay ? Math.Max(0, delay.DueUs - nowUs) : 0,
         };
         // There are at most a thousand waiters, so add them first and give the remaining space to the holders.
-        int waiters = AddWaiters(info, resource, nowUs, upTo, bytesMax / 2);
-        AddHolders(info, resource, nowUs, bytesMax - waiters, asked ?? new GetLock());
+        int waiters = AddWaiters(info, resource, nowUs, upTo, maxBytes / 2);
+        AddHolders(info, resource, nowUs, maxBytes - waiters, asked ?? new GetLock());
         return info;
     }
 
     /// <summary>Adds the waiters.</summary>
     /// <returns>The number of bytes added.</returns>
-    private static int AddWaiters(LockInfo info, Resource resource, long nowUs, Claim? upTo, int bytesMax)
+    private static int AddWaiters(LockInfo info, Resource resource, long nowUs, Claim? upTo, int maxBytes)
     {
         int bytes = 0;
         for (LinkedListNode<ClaimPart>? node = resource.Queue.First; node is not null; node = node.Next)
         {
             bool isLast = ReferenceEquals(node.Value.Claim, upTo);
-            if (bytes > bytesMax && !isLast)
+            if (bytes > maxBytes && !isLast)
             {
                 info.WaitersLeftOut++;
                 continue;
@@ -57,9 +57,9 @@ internal static class HoldingQueries
         return bytes;
     }
 
-    private static void AddHolders(LockInfo info, Resource resource, long nowUs, int bytesMax, GetLock asked)
+    private static void AddHolders(LockInfo info, Resource resource, long nowUs, int maxBytes, GetLock asked)
     {
-        int left = bytesMax;
+        int left = maxBytes;
         for (LinkedListNode<ClaimPart>? node = resource.Holders.First; asked.SessionId != 0 && node is not null; node = node.Next)
         {
             if (IsOwn(node.Value))

@@ -8,21 +8,21 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class HoldingSearch
 {
-    public const int LooksMax = 10_000;
+    public const int MaxLooks = 10_000;
 
     public static readonly HoldingKind[] Kinds = Enum.GetValues<HoldingKind>();
 
-    public static QueryAnswer Answer(HoldingTable holdings, FindHoldings find, long nowUs, QueryAnswer answer)
+    public static QueryAnswer Response(HoldingTable holdings, FindHoldings find, long nowUs, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
-        int looks = LooksMax;
+        int looks = MaxLooks;
         var resources = new ByName(holdings, find);
         while (resources.MoveNext())
         {
             Resource resource = resources.Current;
             if (looks <= 0)
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
             looks--;
@@ -31,15 +31,15 @@ internal static class HoldingSearch
                 LockInfo info = HoldingQueries.Describe(resource, nowUs);
                 if (!page.Takes(info.CalculateSize()))
                 {
-                    answer.More = true;
+                    response.More = true;
                     break;
                 }
-                answer.Locks.Add(info);
+                response.Locks.Add(info);
             }
-            answer.LastName = resource.Name;
-            answer.LastKind = resource.Kind;
+            response.LastName = resource.Name;
+            response.LastKind = resource.Kind;
         }
-        return answer;
+        return response;
     }
 
     private static bool Has(Resource resource, string text, ref int looks) =>

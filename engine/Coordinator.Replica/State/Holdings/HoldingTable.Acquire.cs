@@ -10,7 +10,7 @@ internal sealed partial class HoldingTable
     public OperationResult Acquire(Session session, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         Claim claim = MakeClaim(session, acquire, requestId, context);
-        if (claim.IsUpgrade && UpgradeRefusal(session, claim.Parts[0].Resource) is { } noUpgrade)
+        if (claim.IsUpgrade && UpgradeRejection(session, claim.Parts[0].Resource) is { } noUpgrade)
             return noUpgrade;
         for (int i = 0; i < claim.Parts.Count; i++)
         {
@@ -19,23 +19,23 @@ internal sealed partial class HoldingTable
             if (part.Mode != HoldingMode.Permits && !claim.IsUpgrade && OwnClaimTo(part, acquire, requestId, context) is { } own)
                 return own;
             if (!part.Resource.IsIdle && part.Resource.Limit != LimitOf(acquire, i))
-                return OperationResult.Refused(ErrorCode.LimitMismatch);
+                return OperationResult.Rejected(ErrorCode.LimitMismatch);
         }
         // An upgrade to a write lock replaces the session's read lock, so it does not count toward the limit of grants
         // per session.
         bool isOneMore = !claim.IsUpgrade || context.Level < FeatureLevels.HoldsApart;
         if (isOneMore && session.ResourceCount + claim.Parts.Count > settings.HoldingsPerSession)
-            return OperationResult.Refused(ErrorCode.TooManyHoldings);
+            return OperationResult.Rejected(ErrorCode.TooManyHoldings);
 
         bool isFree = IsFree(claim, context);
         if (!isFree)
             AskForKept(claim, context);
-        if (!isFree && LineRefusal(claim, acquire, context) is { } refused)
-            return refused;
+        if (!isFree && LineRejection(claim, acquire, context) is { } rejected)
+            return rejected;
         // A lock with a minimum hold time stays blocked even after its session has ended. The per-session limits do not
         // cover such blocked locks, so limit their total number.
-        if (claim.AtLeastUs > 0 && KeptOutCount >= KeptOutMax)
-            return OperationResult.Refused(ErrorCode.ConfigurationFull);
+        if (claim.AtLeastUs > 0 && KeptOutCount >= MaxKeptOut)
+            return OperationResult.Rejected(ErrorCode.ConfigurationFull);
         if (!claim.IsUpgrade && quotas.Binds(context.Caller) && FindExceeded(claim, session.Owner, waits: !isFree) is { } exceeded)
             return OperationResult.Exceeds(exceeded);
         for (int i = 0; i < claim.Parts.Count; i++)
@@ -107,13 +107,13 @@ internal sealed partial class HoldingTable
         // Reject the request if the session is already waiting for this lock, because a second request could be granted
         // only after the session itself released the lock. This is not a retry of the waiting request, which would have
         // been recognized by its request ID.
-        return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Refused(ErrorCode.LockAlreadyHeld) : null;
+        return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
     }
 
     private OperationResult Reenter(ClaimPart held, AcquireLock acquire, long requestId, in ApplyContext context)
     {
         if (held.Holds >= settings.ReentriesPerHolding)
-            return OperationResult.Refused(ErrorCode.TooManyReentries);
+            return OperationResult.Rejected(ErrorCode.TooManyReentries);
         bool isApart = context.Level >= FeatureLevels.HoldsApart;
         // Give a reentrant acquisition its own end time only if the client asks for it. Older clients assume that the
         // maximum hold time of the first acquisition applies to all of them.
@@ -129,7 +129,7 @@ internal sealed partial class HoldingTable
     }
 
     private static OperationResult Entered(ClaimPart held, long requestId) =>
-        AsItIs(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
+        WithCurrentState(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
     /// <summary>
     /// Adds the fields that the response to a reentrant acquire request contains but that are not stored with its
@@ -138,14 +138,14 @@ internal sealed partial class HoldingTable
     /// <param name="entered">
     /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
     /// </param>
-    public static OperationResult AsItIs(OperationResult result, ClaimPart? entered, long requestId) => result with
+    public static OperationResult WithCurrentState(OperationResult result, ClaimPart? entered, long requestId) => result with
     {
         HasOwnEnd = entered?.Reentries?.Find(reentry => reentry.RequestId == requestId) is { EndsUs: not 0 },
         IsAwaited = entered is { Resource.Queue.Count: > 0 },
     };
 
     private static OperationResult AlreadyHeld(ClaimPart held) =>
-        OperationResult.Refused(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
+        OperationResult.Rejected(ErrorCode.LockAlreadyHeld) with { Token = held.Claim.Token, Floor = held.Floor };
 
     private bool IsFree(Claim claim, in ApplyContext context)
     {
@@ -171,7 +171,7 @@ internal sealed partial class HoldingTable
     /// <summary>
     /// Returns the reason why an acquire request cannot join the wait queue, or <see langword="null"/> if it can.
     /// </summary>
-    private OperationResult? LineRefusal(Claim claim, AcquireLock acquire, in ApplyContext context)
+    private OperationResult? LineRejection(Claim claim, AcquireLock acquire, in ApplyContext context)
     {
         // A request with a wait time of zero normally fails here. The exception is a lock that another session only
         // keeps cached, for which the request waits briefly. A job run does not wait even then. The other session has
@@ -181,23 +181,23 @@ internal sealed partial class HoldingTable
         foreach (ClaimPart part in claim.Parts)
         {
             if (part.Resource.Queue.Count >= settings.WaitersPerResource)
-                return OperationResult.Refused(ErrorCode.TooManyWaiters);
+                return OperationResult.Rejected(ErrorCode.TooManyWaiters);
         }
         return WaitGraph.ClosesCycle(claim, context.Level)
-            ? OperationResult.Refused(ErrorCode.DeadlockDetected)
+            ? OperationResult.Rejected(ErrorCode.DeadlockDetected)
             : null;
     }
 
-    private static OperationResult? UpgradeRefusal(Session session, Resource resource)
+    private static OperationResult? UpgradeRejection(Session session, Resource resource)
     {
         if (session.FirstHoldingOf(resource) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == HoldingMode.Exclusive)
             return AlreadyHeld(held);
         // Reject the upgrade if another reader is already upgrading or holds the upgradeable lock. The two readers
         // would otherwise wait for each other to release.
         return resource.Queue.First is { Value.Claim.IsUpgrade: true } || (resource.Upgradeable ?? held) != held
-            ? OperationResult.Refused(ErrorCode.UpgradeInProgress)
+            ? OperationResult.Rejected(ErrorCode.UpgradeInProgress)
             : null;
     }
 

@@ -10,7 +10,7 @@ internal sealed partial class HoldingTable
     public OperationResult Proclaim(Session session, Proclaim proclaim)
     {
         if (FindHeld(session, HoldingKind.Election, proclaim.Name, proclaim.Token) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         held.Claim.Value = proclaim.Value;
         size.Count(held.Claim);
         NoteElection(held.Resource);
@@ -24,13 +24,13 @@ internal sealed partial class HoldingTable
     public OperationResult HandOver(Session session, HandOver handOver, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         LinkedList<ClaimPart> line = held.Resource.Queue;
         LinkedListNode<ClaimPart>? candidate = line.First;
         while (candidate is not null && candidate.Value.Claim.Session!.Id != handOver.ToSessionId)
             candidate = candidate.Next;
         if (candidate is null)
-            return OperationResult.Refused(ErrorCode.CandidateNotFound);
+            return OperationResult.Rejected(ErrorCode.CandidateNotFound);
         line.Remove(candidate);
         line.AddFirst(candidate);
         EndPart(held, HoldingEnd.HandedOver, context);

@@ -13,7 +13,7 @@ internal sealed partial class HoldingTable
             Claim claim = wait.Value;
             wait = wait.Next;
             if (!claim.Parts.TrueForAll(part => MayHold(access, session.Owner, part)))
-                EndWait(claim, OperationResult.Refused(ErrorCode.PermissionDenied), context);
+                EndWait(claim, OperationResult.Rejected(ErrorCode.PermissionDenied), context);
         }
         foreach (Claim claim in session.HoldingsInOrder())
             EndForbiddenParts(claim, session.Owner, access, context);
@@ -37,7 +37,7 @@ internal sealed partial class HoldingTable
         {
             if (MayHold(access, owner, part))
                 continue;
-            TellHoldingEnded(part, HoldingEndReason.Forced, context);
+            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
         }
     }
@@ -77,7 +77,7 @@ internal sealed partial class HoldingTable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
         {
-            EndWait(upgrade, OperationResult.Refused(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
@@ -122,18 +122,18 @@ internal sealed partial class HoldingTable
         ClaimPart[] over = [.. claim.Parts.Where(part => claim.Lease is not null || EndOf(part) <= nowUs)];
         foreach (ClaimPart part in over)
         {
-            TellHoldingEnded(
+            ReportHoldingEnded(
                 part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
         }
         if (claim.Lease is not null)
-            KeepEverybodyOut(claim, context);
+            ApplyLockDelay(claim, context);
         foreach (ClaimPart part in over)
             EndPart(part, claim.Lease is null ? HoldingEnd.MaxHold : HoldingEnd.LeaseExpired, context);
         if (claim.Parts.Count > 0)
             SetEnd(claim);
     }
 
-    private void KeepEverybodyOut(Claim claim, in ApplyContext context)
+    private void ApplyLockDelay(Claim claim, in ApplyContext context)
     {
         if (claim.LockDelayUs == 0)
             return;

@@ -15,7 +15,7 @@ internal sealed partial class HoldingTable
     public long HeldBackUntilUs => _heldBack?.DueUs ?? 0;
 
     private OperationResult NotGranted =>
-        _heldBack is null ? OperationResult.NotAcquired : OperationResult.Refused(ErrorCode.GrantsHeldBack);
+        _heldBack is null ? OperationResult.NotAcquired : OperationResult.Rejected(ErrorCode.GrantsHeldBack);
 
     public void HoldBack(long untilUs)
     {

@@ -15,7 +15,7 @@ internal sealed partial class HoldingTable
     /// The time for which a request with a wait time of zero waits for another session to release a cached lock, in
     /// microseconds of log time. It allows for one round trip to the holder.
     /// </summary>
-    private const long KeptAnswerUs = 500_000;
+    private const long KeptResponseUs = 500_000;
 
     private static bool CanBeKept(AcquireLock acquire) => acquire is
     {
@@ -48,7 +48,7 @@ internal sealed partial class HoldingTable
                 continue;
             if (part.Resource.Holders.First?.Value is not { Claim.IsKept: true, Asked: { } asked })
                 return false;
-            untilUs = Math.Max(untilUs, ApplyContext.After(asked.SinceUs, KeptAnswerUs));
+            untilUs = Math.Max(untilUs, ApplyContext.After(asked.SinceUs, KeptResponseUs));
         }
         claim.DueUs = untilUs;
         return untilUs > context.LogTimeUs;

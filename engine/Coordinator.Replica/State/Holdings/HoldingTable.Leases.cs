@@ -32,7 +32,7 @@ internal sealed partial class HoldingTable
         {
             return live.Parts[0].Resource.Name == acquire.Name && live.Label == acquire.Owner
                 ? Renewed(live, Outcome.Granted, owner, context)
-                : OperationResult.Refused(ErrorCode.RequestMismatch).ToApplyResult();
+                : OperationResult.Rejected(ErrorCode.RequestMismatch).ToApplyResult();
         }
         var claim = new Claim(context.Index, session: null)
         {
@@ -46,7 +46,7 @@ internal sealed partial class HoldingTable
         if (_heldBack is not null || !part.Resource.HasRoomFor(part))
             return NotGranted.ToApplyResult();
         if (LeaseCount >= settings.LeasesMax)
-            return OperationResult.Refused(ErrorCode.TooManyLeases).ToApplyResult();
+            return OperationResult.Rejected(ErrorCode.TooManyLeases).ToApplyResult();
         if (quotas.Binds(context.Caller) && FindExceeded(claim, owner, waits: false) is { } exceeded)
             return OperationResult.Exceeds(exceeded).ToApplyResult();
         Adopt(part.Resource, limit: 0);
@@ -57,12 +57,12 @@ internal sealed partial class HoldingTable
     public ApplyResult RenewLease(RenewLease renew, Principal owner, in ApplyContext context) =>
         FindLease(renew.Name, renew.LeaseId) is { } lease
             ? Renewed(lease, Outcome.Done, owner, context)
-            : OperationResult.Refused(ErrorCode.LeaseNotFound).ToApplyResult();
+            : OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
 
     public ApplyResult ReleaseLease(ReleaseLease release, in ApplyContext context)
     {
         if (FindLease(release.Name, release.LeaseId) is not { } lease)
-            return OperationResult.Refused(ErrorCode.LeaseNotFound).ToApplyResult();
+            return OperationResult.Rejected(ErrorCode.LeaseNotFound).ToApplyResult();
         EndHolding(lease, HoldingEnd.Released, context);
         return new OperationResult(ErrorCode.Ok, Outcome.Released, lease.Token).ToApplyResult();
     }
@@ -87,7 +87,7 @@ internal sealed partial class HoldingTable
     /// Returns the result for a lease renewal that was combined into a keep-alive batch. It is the same result that a
     /// separate renewal command would have had.
     /// </summary>
-    public CommandResult ResultOfKeptAlive(RenewLease renew) => Told(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
+    public CommandResult ResultOfKeptAlive(RenewLease renew) => Reported(FindLease(renew.Name, renew.LeaseId)!, Outcome.Done).Result;
 
     public Claim? FindLease(string name, long leaseId) =>
         Find(HoldingKind.Lease, name)?.Holders.First?.Value.Claim is { } lease && lease.Token == leaseId ? lease : null;
@@ -104,17 +104,17 @@ internal sealed partial class HoldingTable
         // Never move the lease's deadline earlier. A keep-alive batch may already have extended it further, because
         // such an entry does not advance log time.
         due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
-        return Told(lease, outcome);
+        return Reported(lease, outcome);
     }
 
-    private static ApplyResult Told(Claim lease, Outcome outcome) =>
+    private static ApplyResult Reported(Claim lease, Outcome outcome) =>
         WithTtl(lease, new OperationResult(ErrorCode.Ok, outcome, lease.Token, lease.Parts[0].Floor));
 
     private static ApplyResult WithTtl(Claim lease, OperationResult result)
     {
-        CommandResult told = result.ToCommandResult();
-        told.TtlUs = lease.Lease!.TtlUs;
-        return new ApplyResult(told, 0);
+        CommandResult reported = result.ToCommandResult();
+        reported.TtlUs = lease.Lease!.TtlUs;
+        return new ApplyResult(reported, 0);
     }
 
     private void Remember(Claim lease)

@@ -20,7 +20,7 @@ internal sealed partial class HoldingTable
             if (claim.IsHolding || !IsFree(claim, context))
                 continue;
             Dequeue(claim);
-            TellEnd(claim, Grant(claim, context), context);
+            ReportWaitEnded(claim, Grant(claim, context), context);
             ServeHeads(context);
         }
         foreach (Resource election in _electionsChanged)
@@ -36,7 +36,7 @@ internal sealed partial class HoldingTable
             if (resource.Queue.First is { Value.Claim: { } claim } && CanBeGranted(claim))
             {
                 Dequeue(claim);
-                TellEnd(claim, Grant(claim, context), context);
+                ReportWaitEnded(claim, Grant(claim, context), context);
                 continue;
             }
             _touched.Remove(resource);

@@ -15,7 +15,7 @@ internal sealed partial class HoldingTable
     {
         if (context.Level < FeatureLevels.ReleasesAlwaysPass || !fingerprint.GivesBack)
             return HasRoom(session.Requests, context);
-        if (session.Requests.GivingBackCount < settings.OpenRequestsPerSession)
+        if (session.Requests.ReleaseRequestCount < settings.OpenRequestsPerSession)
             return true;
         return command.ReleaseLock is { } release
             ? FindReleased(session, release, context, out _) is not null
@@ -24,7 +24,7 @@ internal sealed partial class HoldingTable
 
     private bool HasRoom(RequestTable requests, in ApplyContext context)
     {
-        int apart = context.Level >= FeatureLevels.ReleasesAlwaysPass ? requests.GivingBackCount : 0;
+        int apart = context.Level >= FeatureLevels.ReleasesAlwaysPass ? requests.ReleaseRequestCount : 0;
         return requests.Count - apart < settings.OpenRequestsPerSession;
     }
 
@@ -36,7 +36,7 @@ internal sealed partial class HoldingTable
     {
         long acquire = AcquireOf(release, context);
         if (FindReleased(session, release, context, out bool isAmbiguous) is not { } held)
-            return OperationResult.Refused(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(isAmbiguous ? ErrorCode.HoldingAmbiguous : ErrorCode.LockNotHeld);
         var released = new OperationResult(ErrorCode.Ok, Outcome.Released, held.Claim.Token);
         if (release.Unused)
             jobs.TakeBack(held.Resource, held.Claim.Token, context);
@@ -61,7 +61,7 @@ internal sealed partial class HoldingTable
     public OperationResult Downgrade(Session session, DowngradeLock downgrade, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Lock, downgrade.Name, downgrade.Token) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         if (held.Mode == HoldingMode.Exclusive && (context.Level < FeatureLevels.HoldsApart || downgrade.AcquireRequestId == 0))
         {
             MakeShared(held, context);
@@ -83,7 +83,7 @@ internal sealed partial class HoldingTable
         if (acquireRequestId != 0 && held.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, held.Claim.Session) && upgrade.UpgradedRequestId == acquireRequestId)
         {
-            EndWait(upgrade, OperationResult.Refused(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
@@ -197,13 +197,13 @@ internal sealed partial class HoldingTable
         foreach (ClaimPart part in held)
         {
             audit.Add(RecordOf(force, part.Claim, caller, context));
-            TellHoldingEnded(part, HoldingEndReason.Forced, context);
+            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Forced, context, isFreeAtOnce: true, caller);
         }
         if (held.Count > 0)
             return OperationResult.Done();
         if (context.Level < FeatureLevels.LeastHolds || force.Token != 0 || Find(force.Kind, force.Name)?.Delay is not { } delay)
-            return OperationResult.Refused(ErrorCode.LockNotFound);
+            return OperationResult.Rejected(ErrorCode.LockNotFound);
         audit.Add(RecordOf(force, null, caller, context));
         EndDelay(delay);
         return OperationResult.Done();
@@ -231,7 +231,7 @@ internal sealed partial class HoldingTable
         List<ClaimPart> held = HeldBy(request.Kind, request.Name, request.Token);
         foreach (ClaimPart part in held)
             AskFor(part, request.Reason, context);
-        return held.Count == 0 ? OperationResult.Refused(ErrorCode.LockNotFound) : OperationResult.Done();
+        return held.Count == 0 ? OperationResult.Rejected(ErrorCode.LockNotFound) : OperationResult.Done();
     }
 
     private void AskFor(ClaimPart held, string reason, in ApplyContext context)
@@ -254,7 +254,7 @@ internal sealed partial class HoldingTable
             : FindHeld(session, release.Kind, release.Name, release.Token);
     }
 
-    private static OperationResult NotWaiting => OperationResult.Refused(ErrorCode.NotWaiting);
+    private static OperationResult NotWaiting => OperationResult.Rejected(ErrorCode.NotWaiting);
 
     /// <summary>Finds a session's grant on a resource that a session can hold only once.</summary>
     private ClaimPart? FindHeld(Session session, HoldingKind kind, string name, long token) =>
@@ -311,14 +311,14 @@ internal sealed partial class HoldingTable
         if (requests.TryGet(cancel.RequestId, out StoredRequest stored))
         {
             return stored.Fingerprint.Kind != Command.OperationOneofCase.AcquireLock
-                ? OperationResult.Refused(ErrorCode.RequestMismatch)
+                ? OperationResult.Rejected(ErrorCode.RequestMismatch)
                 : stored.Result.Outcome == Outcome.Cancelled ? stored.Result : NotWaiting;
         }
         // The cancellation arrived before the acquire request that it cancels. Store a canceled result, so that the
         // request is not executed when it arrives. Otherwise, the caller would hold a lock that it believes is
         // canceled, and would never release it (safety rule 16).
         if (!HasRoom(requests, context))
-            return OperationResult.Refused(ErrorCode.TooManyOpenRequests);
+            return OperationResult.Rejected(ErrorCode.TooManyOpenRequests);
         requests.Add(new StoredRequest(cancel.RequestId, Fingerprint.AnyAcquire, OperationResult.Cancelled(), WaitIndex: 0));
         return OperationResult.Cancelled();
     }

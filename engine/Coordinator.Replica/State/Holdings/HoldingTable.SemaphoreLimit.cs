@@ -12,14 +12,14 @@ internal sealed partial class HoldingTable
     public OperationResult SetLimit(SetSemaphoreLimit change, in ApplyContext context)
     {
         if (Find(HoldingKind.Semaphore, change.Name) is not { IsIdle: false } semaphore)
-            return OperationResult.Refused(ErrorCode.LockNotFound);
+            return OperationResult.Rejected(ErrorCode.LockNotFound);
         semaphore.Limit = change.Limit;
         LinkedListNode<ClaimPart>? next = semaphore.Queue.First;
         while (next is { Value: { } part })
         {
             next = next.Next;
             if (part.Permits > change.Limit)
-                EndWait(part.Claim, OperationResult.Refused(ErrorCode.LimitMismatch), context);
+                EndWait(part.Claim, OperationResult.Rejected(ErrorCode.LimitMismatch), context);
         }
         Touch(semaphore);
         return OperationResult.Done();

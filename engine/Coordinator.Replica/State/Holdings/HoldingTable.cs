@@ -17,7 +17,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     /// The maximum number of resources that can be blocked by a lock delay or a minimum hold time. At this limit,
     /// acquire requests with a minimum hold time are rejected.
     /// </summary>
-    public const int KeptOutMax = 100_000;
+    public const int MaxKeptOut = 100_000;
 
     private static readonly ResourceOrder ByKindAndName = new();
 
@@ -49,7 +49,7 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     public void EndWait(Claim claim, OperationResult result, in ApplyContext context)
     {
         Dequeue(claim);
-        TellEnd(claim, result, context);
+        ReportWaitEnded(claim, result, context);
     }
 
     /// <summary>
@@ -73,11 +73,11 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
     public void EndAllOf(Session session, SessionEndReason reason, in ApplyContext context)
     {
         while (session.Waits.First is { } wait)
-            EndWait(wait.Value, OperationResult.Refused(ErrorCode.SessionNotFound), context);
+            EndWait(wait.Value, OperationResult.Rejected(ErrorCode.SessionNotFound), context);
         foreach (Claim holding in session.HoldingsInOrder())
         {
             if (reason == SessionEndReason.Expired)
-                KeepEverybodyOut(holding, context);
+                ApplyLockDelay(holding, context);
             EndHolding(holding, HowEnded(reason), context);
         }
     }
@@ -176,14 +176,14 @@ internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, 
             ErrorCode.Ok, Outcome.Granted, claim.Token, claim.Parts[0].Floor, AlsoFloors: alsoFloors, IsKept: claim.IsKept);
     }
 
-    private static void TellEnd(Claim claim, OperationResult result, in ApplyContext context)
+    private static void ReportWaitEnded(Claim claim, OperationResult result, in ApplyContext context)
     {
         Session session = claim.Session!;
         session.Requests.Complete(claim.RequestId, result);
         context.Effects.WaitsEnded.Add(new WaitEnded(claim.Id, session.Id, claim.RequestId, result.ToCommandResult()));
     }
 
-    private static void TellHoldingEnded(ClaimPart part, HoldingEndReason reason, in ApplyContext context)
+    private static void ReportHoldingEnded(ClaimPart part, HoldingEndReason reason, in ApplyContext context)
     {
         NoteNotice(part.Claim, context);
         context.Effects.HoldingsEnded.Add(new HoldingEnded(

@@ -47,7 +47,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
                 }
             }
         }
-        return new LongWaits(InCircles(edges).OfType<Session>().Count(), longestUs);
+        return new LongWaits(FindCycleNodes(edges).OfType<Session>().Count(), longestUs);
     }
 
     private static IEnumerable<Session> HoldersFor(ClaimPart part, Demand demand, long nowUs) => WaitGraph.HoldersInTheWayOf(part)
@@ -58,7 +58,7 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
     /// Returns the nodes of the wait graph that lie on a cycle or between cycles. It repeatedly removes the nodes
     /// without outgoing edges, and then those without incoming edges.
     /// </summary>
-    private static HashSet<object> InCircles(List<(object From, object To)> edges)
+    private static HashSet<object> FindCycleNodes(List<(object From, object To)> edges)
     {
         HashSet<object> endless = Endless(edges);
         return Endless([.. edges.Where(edge => endless.Contains(edge.From) && endless.Contains(edge.To)).Select(edge => (edge.To, edge.From))]);

@@ -8,15 +8,15 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class JobQueries
 {
-    private const int InstancesMax = 100;
+    private const int MaxInstances = 100;
 
-    public static ErrorCode Answer(CoordinationState state, ListJobs list, long nowUs, QueryAnswer answer)
+    public static ErrorCode Response(CoordinationState state, ListJobs list, long nowUs, QueryAnswer response)
     {
         if (list.Name.Length > 0)
         {
             if (state.Jobs.Find(list.Name) is not { } asked)
                 return ErrorCode.JobNotFound;
-            answer.Jobs.Add(Describe(asked, nowUs, list.Runs, withInstances: true));
+            response.Jobs.Add(Describe(asked, nowUs, list.Runs, withInstances: true));
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
@@ -28,10 +28,10 @@ internal static class JobQueries
             JobInfo info = Describe(jobs.Current, nowUs, list.Runs, withInstances: true);
             if (!page.Takes(info.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.Jobs.Add(info);
+            response.Jobs.Add(info);
         }
         return ErrorCode.Ok;
     }
@@ -40,7 +40,7 @@ internal static class JobQueries
     /// Returns the changes to a session's jobs after the index that it has seen, or <see langword="null"/> if there are
     /// none.
     /// </summary>
-    public static WatchPage? Changes(CoordinationState state, ObserveJobs observe, long nowUs, int bytesMax)
+    public static WatchPage? Changes(CoordinationState state, ObserveJobs observe, long nowUs, int maxBytes)
     {
         if (state.Sessions.Find(observe.SessionId) is not { } session)
             return new WatchPage { Error = ErrorCode.SessionNotFound, Message = ErrorText.Of(ErrorCode.SessionNotFound) };
@@ -53,7 +53,7 @@ internal static class JobQueries
         for (int i = 0; i < changed.Count; i++)
         {
             // A watch resumes at a log index, so all changes of one log entry must be delivered in the same batch.
-            if (bytes > bytesMax && changed[i].Index != changed[i - 1].Index)
+            if (bytes > maxBytes && changed[i].Index != changed[i - 1].Index)
             {
                 page.JobsIndex = changed[i - 1].Index;
                 break;
@@ -109,7 +109,7 @@ internal static class JobQueries
         for (int i = job.Past.Count - 1; i >= 0 && info.Runs.Count < runs; i--)
             info.Runs.Add(Describe(job.Past[i], nowUs));
         if (withInstances)
-            info.Instances.Add(job.Followers.Values.Take(InstancesMax).Select(follower => follower.Session.Metadata));
+            info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
         return info;
     }
 

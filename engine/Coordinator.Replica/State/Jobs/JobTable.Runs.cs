@@ -22,12 +22,12 @@ internal sealed partial class JobTable
     public OperationResult Change(ChangeJob change, in ApplyContext context)
     {
         if (Find(change.Name) is not { } job)
-            return OperationResult.Refused(ErrorCode.JobNotFound);
-        GoByClock(job, change.AsOfUnixMs, firstDueMs: 0, context);
+            return OperationResult.Rejected(ErrorCode.JobNotFound);
+        AlignWithClock(job, change.AsOfUnixMs, firstDueMs: 0, context);
         switch (change.Change)
         {
             case JobChange.Remove when job.Followers.Count > 0 || job.Run is not null:
-                return OperationResult.Refused(ErrorCode.JobInUse);
+                return OperationResult.Rejected(ErrorCode.JobInUse);
             case JobChange.Remove:
                 Remove(job);
                 return OperationResult.Done();
@@ -58,12 +58,12 @@ internal sealed partial class JobTable
     /// Checks whether the job run that an acquire request specifies can start now, provided that the job's lock is
     /// free. It also recomputes the job's earliest allowed due time from the leader's clock.
     /// </summary>
-    public ErrorCode FindRefusal(AcquireLock acquire, in ApplyContext context)
+    public ErrorCode FindRejection(AcquireLock acquire, in ApplyContext context)
     {
         StartRun start = acquire.Run;
         if (Find(acquire.Name) is not { } job)
             return ErrorCode.JobNotFound;
-        GoByClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
+        AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         WaitingRun? waiting = job.Waiting?.Due.DueMs == start.DueUnixMs ? job.Waiting : null;
         if (job.IsPaused && waiting is not { Due.IsAskedFor: true })
             return ErrorCode.JobPaused;
@@ -84,7 +84,7 @@ internal sealed partial class JobTable
         acquire.Run is { } start && start.DueUnixMs > unixMs && Find(acquire.Name)?.Waiting?.Due.DueMs != start.DueUnixMs;
 
     /// <summary>Returns whether the job run that an acquire request specifies is already in progress.</summary>
-    public bool IsGoingOn(AcquireLock acquire, out long token)
+    public bool IsRunInProgress(AcquireLock acquire, out long token)
     {
         PresentRun? run = Find(acquire.Name)?.Run;
         token = run?.Token ?? 0;
@@ -105,7 +105,7 @@ internal sealed partial class JobTable
             job.Waiting = null;
         job.Run = new PresentRun(run, token, acquire.Label, context.LogTimeUs, start.AsOfUnixMs, start.AgainIfLost);
         job.Started.Add(start.DueUnixMs);
-        GoByClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
+        AlignWithClock(job, start.AsOfUnixMs, firstDueMs: 0, context);
         job.NextDueMs = start.NextDueUnixMs;
         job.LastUsedUs = context.LogTimeUs;
         NoteChange(job, context);
@@ -194,7 +194,7 @@ internal sealed partial class JobTable
     /// <param name="firstDueMs">
     /// The due time that a crontab command supplied when it registered the job, or 0 if there is none.
     /// </param>
-    private void GoByClock(Job job, long unixMs, long firstDueMs, in ApplyContext context)
+    private void AlignWithClock(Job job, long unixMs, long firstDueMs, in ApplyContext context)
     {
         if (job.DueAfterMs == 0)
             return;

@@ -8,13 +8,13 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSize size)
 {
-    public const int JobsMax = 10_000;
+    public const int MaxJobs = 10_000;
 
     /// <summary>
     /// The maximum number of jobs that one session can register, including the jobs that it is no longer allowed to
     /// run.
     /// </summary>
-    public const int FollowedMax = 1024;
+    public const int MaxFollowed = 1024;
 
     public const int ReplacedKept = 16;
 
@@ -43,16 +43,16 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     {
         ulong schedule = StateHash.Of(put.Schedule);
         bool isOneMore = !put.Once && session.Jobs?.Contains(put.Name) != true;
-        if (isOneMore && session.Jobs?.Count >= FollowedMax)
-            return OperationResult.Refused(ErrorCode.TooManyJobs);
+        if (isOneMore && session.Jobs?.Count >= MaxFollowed)
+            return OperationResult.Rejected(ErrorCode.TooManyJobs);
         Job job = Find(put.Name) ?? new Job(context.Index, put.Name) { Owner = session.Owner.IsOperator ? null : session.Owner.Name };
-        if (job.Version == 0 && Add(job, session, context) is { } refused)
-            return refused;
+        if (job.Version == 0 && Add(job, session, context) is { } rejected)
+            return rejected;
         job.LastUsedUs = context.LogTimeUs;
         // If the job already exists, for example after a restore, ignore a first due time that is far in the past. That
         // run may already have happened before the group's data was lost.
         long firstDueMs = job.Version == 0 || put.AsOfUnixMs - put.FirstDueUnixMs <= ClocksApartMs ? put.FirstDueUnixMs : 0;
-        GoByClock(job, put.AsOfUnixMs, firstDueMs, context);
+        AlignWithClock(job, put.AsOfUnixMs, firstDueMs, context);
         if (!put.Once)
             Follow(session, job, schedule, context);
         if (schedule != job.ScheduleHash || job.Version == 0)
@@ -60,9 +60,9 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
             if (job.Replaced.Contains(schedule) && !put.Restore && (put.Once || job.IsFollowed))
             {
                 size.Count(job);
-                return OperationResult.Refused(ErrorCode.ScheduleReplaced);
+                return OperationResult.Rejected(ErrorCode.ScheduleReplaced);
             }
-            PutInForce(job, put, context);
+            ActivateSchedule(job, put, context);
         }
         job.IsOnce = put.Once && job.Followers.Count == 0;
         job.NextDueMs = put.NextDueUnixMs;
@@ -133,7 +133,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     /// <param name="heldBackUntilUs">
     /// The log time at which the grace period after the restore ends. No run can start earlier.
     /// </param>
-    public void BeginAnew(JobTable saved, long heldBackUntilUs)
+    public void Restart(JobTable saved, long heldBackUntilUs)
     {
         foreach (Job before in saved.ByName.All())
         {
@@ -163,7 +163,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
 
     /// <summary>
     /// Moves the deadlines by which the instances of restored jobs must return to an earlier time. Called when the
-    /// grace period after a restore ends before the time that was passed to <see cref="BeginAnew"/>.
+    /// grace period after a restore ends before the time that was passed to <see cref="Restart"/>.
     /// </summary>
     public void ReturnSooner(long heldBackUntilUs, long nowUs)
     {
@@ -184,8 +184,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     {
         if (quotas.Binds(context.Caller) && quotas.FindExceeded(session.Owner, ledger => ledger.Count(job, 1)) is { } exceeded)
             return OperationResult.Exceeds(exceeded);
-        if (ByName.Count >= JobsMax && !MakeRoom())
-            return OperationResult.Refused(ErrorCode.TooManyJobs);
+        if (ByName.Count >= MaxJobs && !MakeRoom())
+            return OperationResult.Rejected(ErrorCode.TooManyJobs);
         ByName.Add(job.Name, job);
         quotas.Count(job, 1);
         return null;
@@ -223,7 +223,7 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
         size.Forget(job);
     }
 
-    private void PutInForce(Job job, PutJob put, in ApplyContext context)
+    private void ActivateSchedule(Job job, PutJob put, in ApplyContext context)
     {
         ulong before = job.ScheduleHash;
         bool isFirst = job.Version == 0;

@@ -10,7 +10,7 @@ namespace Coordinator.Replica.State;
 internal static class LateJobs
 {
     /// <summary>The tolerance before a run is late. It allows for instance restarts and clock differences.</summary>
-    public const long PatienceMs = 5 * 60_000;
+    public const long TimeoutMs = 5 * 60_000;
 
     /// <summary>Counts the late jobs.</summary>
     /// <param name="unixMs">The current time by the leader's clock.</param>
@@ -67,5 +67,5 @@ internal static class LateJobs
         ? waiting.Due.DueMs
         : Math.Max(waiting.Due.DueMs, last.Run.StartedMs + ((waiting.NotBeforeUs - last.Run.StartedUs) / 1000));
 
-    private static bool IsOver(long dueMs, long unixMs) => unixMs - dueMs > PatienceMs;
+    private static bool IsOver(long dueMs, long unixMs) => unixMs - dueMs > TimeoutMs;
 }

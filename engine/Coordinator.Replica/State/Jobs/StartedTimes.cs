@@ -8,7 +8,7 @@ namespace Coordinator.Replica.State;
 /// </remarks>
 internal sealed class StartedTimes
 {
-    public const int RangesMax = 8;
+    public const int MaxRanges = 8;
 
     private readonly List<TimeRange> _ranges = [];
 
@@ -23,7 +23,7 @@ internal sealed class StartedTimes
         if (at >= 0 && _ranges[at].FromMs <= range.FromMs)
             return;
         _ranges.Insert(at < 0 ? _ranges.Count : at, range);
-        if (_ranges.Count > RangesMax)
+        if (_ranges.Count > MaxRanges)
             JoinNearest();
     }
 

@@ -5,8 +5,8 @@ namespace Coordinator.Replica.State;
 
 /// <summary>Applies peer changes to a membership.</summary>
 /// <remarks>
-/// A peer ID is never reused and identifies one storage (safety rule 1). A change that is rejected or already in effect leaves
-/// the membership unchanged.
+/// A peer ID is never reused and identifies one storage (safety rule 1). A change that is rejected or already in effect
+/// leaves the membership unchanged.
 /// </remarks>
 internal static class PeerChanges
 {
@@ -31,11 +31,11 @@ internal static class PeerChanges
         var peers = new List<PeerRecord>(membership.Peers);
         foreach (PeerChange one in change.Changes)
         {
-            if (IsSo(membership, one))
+            if (IsAlreadyApplied(membership, one))
                 continue;
             isSo = false;
             if (Problem(membership, one, next) is { } problem)
-                return (null, OperationResult.Refused(problem.Code), problem.Message);
+                return (null, OperationResult.Rejected(problem.Code), problem.Message);
             if (one.Add is { } add)
             {
                 peers.Add(new PeerRecord(new PeerId(add.PeerId), new Guid(add.StorageId.Span, bigEndian: true), add.Silo));
@@ -45,9 +45,9 @@ internal static class PeerChanges
         if (isSo)
             return (null, Done, null);
         if (membership.ConfState.VotersOutgoing.Count > 0)
-            return (null, OperationResult.Refused(ErrorCode.PeerChangeInProgress), null);
-        if (membership.ConfState.TryApply(ToConfChange(change), out string? refusal) is not { } confState)
-            return (null, OperationResult.Refused(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {refusal}.");
+            return (null, OperationResult.Rejected(ErrorCode.PeerChangeInProgress), null);
+        if (membership.ConfState.TryApply(ToConfChange(change), out string? rejection) is not { } confState)
+            return (null, OperationResult.Rejected(ErrorCode.PeerChangeRefused), $"The membership change is not valid for the current peers: {rejection}.");
         return (Listed(membership with { ConfState = confState, Peers = peers, NextPeerId = next }), Done, null);
     }
 
@@ -68,7 +68,7 @@ internal static class PeerChanges
     private static GroupMembership Listed(GroupMembership membership) => Memberships.Canonical(
         membership with { Peers = [.. membership.Peers.Where(peer => membership.ConfState.Contains(peer.Id))] });
 
-    private static bool IsSo(GroupMembership membership, PeerChange change)
+    private static bool IsAlreadyApplied(GroupMembership membership, PeerChange change)
     {
         ConfState now = membership.ConfState;
         switch (change.ChangeCase)

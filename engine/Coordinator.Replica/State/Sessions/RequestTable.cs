@@ -92,7 +92,7 @@ internal readonly record struct StoredRequest(
 /// </remarks>
 internal sealed class RequestTable
 {
-    private const int KeptCapacityMax = 64;
+    private const int MaxKeptCapacity = 64;
 
     private StoredRequest[] _items = [];
     private int _start;
@@ -108,7 +108,7 @@ internal sealed class RequestTable
     public ulong Hash { get; private set; }
 
     /// <summary>The number of stored results that belong to release or downgrade requests.</summary>
-    public int GivingBackCount { get; private set; }
+    public int ReleaseRequestCount { get; private set; }
 
     /// <summary>The ID below which the client has acknowledged all responses. It only increases.</summary>
     public long AnsweredBelow { get; private set; }
@@ -140,7 +140,7 @@ internal sealed class RequestTable
         while (forgotten < Count && _items[_start + forgotten].RequestId < answeredBelow)
         {
             if (_items[_start + forgotten].Fingerprint.GivesBack)
-                GivingBackCount--;
+                ReleaseRequestCount--;
             Hash -= _items[_start + forgotten++].Hash();
         }
         _start += forgotten;
@@ -149,7 +149,7 @@ internal sealed class RequestTable
         if (Count > 0)
             return;
         _start = 0;
-        if (_items.Length > KeptCapacityMax || _isShared)
+        if (_items.Length > MaxKeptCapacity || _isShared)
             (_items, _isShared) = ([], false);
     }
 
@@ -175,7 +175,7 @@ internal sealed class RequestTable
         Hash += request.Hash();
         _size?.CountRequests(1);
         if (request.Fingerprint.GivesBack)
-            GivingBackCount++;
+            ReleaseRequestCount++;
     }
 
     /// <summary>

@@ -83,7 +83,7 @@ public sealed class FrozenState
                 rest.ResetWrittenCount();
                 rest.Write(written.WrittenSpan[piece..]);
                 (written, rest) = (rest, written);
-                writer.GoOnTo(written);
+                writer.SwitchOutput(written);
             }
         }
     }

@@ -26,8 +26,9 @@ public static class RestoredState
         Create(saved, membership, start, term, holdBackUs, keepsHistory: false);
 
     /// <summary>
-    /// The same as <see cref="Of"/>, except that revisions continue from those of <paramref name="saved"/> and their history
-    /// is kept. Use this method only if <paramref name="saved"/> contains every revision that was ever assigned.
+    /// The same as <see cref="Of"/>, except that revisions continue from those of <paramref name="saved"/> and their
+    /// history is kept. Use this method only if <paramref name="saved"/> contains every revision that was ever
+    /// assigned.
     /// </summary>
     public static CoordinationState WithHistory(CoordinationState saved, GroupMembership membership, long start, Term term, long holdBackUs) =>
         Create(saved, membership, start, term, holdBackUs, keepsHistory: true);
@@ -76,7 +77,7 @@ public static class RestoredState
             state.Audit.Restore(entry);
         if (saved.FeatureLevel >= FeatureLevels.TimesOfDay)
             state.Holdings.TakeEnded(saved.Holdings, saved.UnixMs, saved.LogTimeUs);
-        state.Jobs.BeginAnew(saved.Jobs, ApplyContext.After(saved.LogTimeUs, holdBackUs));
+        state.Jobs.Restart(saved.Jobs, ApplyContext.After(saved.LogTimeUs, holdBackUs));
         state.Quotas.Restart(state);
         if (holdBackUs > 0)
             state.Holdings.HoldBack(ApplyContext.After(saved.LogTimeUs, holdBackUs));

@@ -159,7 +159,7 @@ internal static class SnapshotAccess
 
     private static void ReadTokens(CoordinationState state, SnapshotReader reader)
     {
-        int count = reader.Count("the number of access tokens", AccessTokenTable.TokensMax);
+        int count = reader.Count("the number of access tokens", AccessTokenTable.MaxTokens);
         long previousId = 0;
         for (int i = 0; i < count; i++)
         {

@@ -12,7 +12,7 @@ internal static class SnapshotClaim
     /// Returns the maximum number of permits that a valid snapshot can show as held for a resource. This can exceed the
     /// semaphore's limit, because lowering a limit revokes no permits.
     /// </summary>
-    public static int PermitsHeldMax(CoordinationState state, Resource resource) =>
+    public static int MaxPermitsHeld(CoordinationState state, Resource resource) =>
         resource.Kind == HoldingKind.Semaphore && state.FeatureLevel >= FeatureLevels.LimitChanges
             ? Limits.PermitsMax
             : resource.Limit;
@@ -85,7 +85,8 @@ internal static class SnapshotClaim
             reader.Fail($"the claim of entry {id} was granted by the earlier entry {claim.Token}.");
         claim.UpgradedFrom = reader.Int64("the token before an upgrade", 0, claim.IsUpgrade ? claim.Token : 0);
         reader.Require(
-            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding), $"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
+            !claim.WasUpgradeable || (claim.IsUpgrade && claim.IsHolding),
+            $"the claim of entry {id} is marked as formerly upgradeable but is not a granted upgrade.");
         ReadParts(state, reader, claim);
         return claim;
     }
@@ -178,7 +179,7 @@ internal static class SnapshotClaim
             reader.Fail($"the claim of entry {claim.Id} refers to {kind} '{name}', which does not exist.");
             return null!;
         }
-        int permits = reader.Count("permits", claim.IsHolding ? PermitsHeldMax(state, resource) : resource.Limit);
+        int permits = reader.Count("permits", claim.IsHolding ? MaxPermitsHeld(state, resource) : resource.Limit);
         reader.Require((permits > 0) == (mode == HoldingMode.Permits), $"the permit count {permits} is not valid for {kind} '{name}'.");
         var part = new ClaimPart(claim, resource, mode, permits)
         {

@@ -48,7 +48,7 @@ internal static class SnapshotConfig
         ConfigStore store = state.Config;
         // Copy the value, so that it does not keep the whole snapshot buffer alive.
         ByteString value = ByteString.CopyFrom(reader.Bytes("a value", Limits.ValueBytesMax));
-        string contentType = store.OneInstance(StateSnapshot.ReadLabel(reader, "a content type"));
+        string contentType = store.InternContentType(StateSnapshot.ReadLabel(reader, "a content type"));
         long version = reader.Int64("a version", 1, store.Revision);
         long created = reader.Int64("a create revision", 1, store.Revision);
         long modified = reader.Int64("a modify revision", created, store.Revision);

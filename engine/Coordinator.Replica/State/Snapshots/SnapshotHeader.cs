@@ -77,12 +77,13 @@ internal static class SnapshotHeader
         TimedRevision oldest = default;
         if (level >= FeatureLevels.TimesOfDay)
         {
-            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.UnixMsMax) };
+            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.MaxUnixMs) };
             oldest = new TimedRevision(
                 reader.Int64("the oldest revision with a time", 0, origin.Revision),
-                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.UnixMsMax));
+                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.MaxUnixMs));
             reader.Require(
-                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision, "the oldest revision with a time is inconsistent with the history.");
+                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision,
+                "the oldest revision with a time is inconsistent with the history.");
         }
         GroupMembership membership = ReadMembership(reader);
         try

@@ -99,7 +99,7 @@ internal static class SnapshotHoldings
                 HoldingMode.Shared => resource.Holders.First?.Value is not { Mode: HoldingMode.Exclusive },
                 HoldingMode.Upgradeable =>
                     resource.Holders.First?.Value is not { Mode: HoldingMode.Exclusive } && resource.Upgradeable is null,
-                _ => resource.PermitsHeld <= SnapshotClaim.PermitsHeldMax(state, resource) - part.Permits,
+                _ => resource.PermitsHeld <= SnapshotClaim.MaxPermitsHeld(state, resource) - part.Permits,
             };
             if (!fits)
                 reader.Fail($"{resource.Kind} '{resource.Name}' has incompatible holders.");

@@ -32,7 +32,7 @@ internal static class SnapshotJobs
     {
         if (state.FeatureLevel < FeatureLevels.Jobs)
             return;
-        int count = reader.Count("the number of jobs", JobTable.JobsMax);
+        int count = reader.Count("the number of jobs", JobTable.MaxJobs);
         string? previousName = null;
         for (int i = 0; i < count; i++)
         {
@@ -136,10 +136,11 @@ internal static class SnapshotJobs
             ChangedIndex = reader.Int64("a job's last change", 1, state.AppliedIndex),
             DueUs = reader.Int64("the time until which a replaced schedule is rejected", state.LogTimeUs, long.MaxValue),
         };
-        int started = reader.Count("a job's number of started time ranges", StartedTimes.RangesMax);
+        int started = reader.Count("a job's number of started time ranges", StartedTimes.MaxRanges);
         for (long i = 0, fromMs = 1; i < started; i++)
         {
-            var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax), ReadTime(reader, "the end of a started time range"));
+            var range = new TimeRange(reader.Int64("the start of a started time range", fromMs, AccessRules.UnixMsMax),
+                ReadTime(reader, "the end of a started time range"));
             reader.Require(range.FromMs <= range.ToMs, $"job '{name}' has the invalid time range {range.FromMs} to {range.ToMs}.");
             job.Started.Add(range);
             fromMs = range.ToMs + 1;
@@ -201,7 +202,7 @@ internal static class SnapshotJobs
                 reader.Fail($"job '{job.Name}' is followed by session {id}, which does not exist.");
                 return;
             }
-            reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.FollowedMax, $"session {id} exceeds the limit on followed jobs.");
+            reader.Require(session.Jobs is null || session.Jobs.Count < JobTable.MaxFollowed, $"session {id} exceeds the limit on followed jobs.");
             job.Followers.Add(id, new JobFollower(
                 session, (ulong)reader.Int64("a follower's schedule"), reader.Int64("the index at which a follower registered a job", 1, state.AppliedIndex)));
             previousId = id;
@@ -217,7 +218,7 @@ internal static class SnapshotJobs
             long id = reader.Int64("a session that has lost a job", Math.Max(1, previous.Id), state.AppliedIndex);
             string name = StateSnapshot.ReadName(reader, "a lost job's name", id == previous.Id ? previous.Name : null);
             long sinceIndex = reader.Int64("the index at which a job was lost", 1, state.AppliedIndex);
-            if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.FollowedMax)
+            if (state.Sessions.Find(id) is not { } session || session.Jobs?.Contains(name) == true || session.Jobs?.Count >= JobTable.MaxFollowed)
             {
                 reader.Fail($"the record that session {id} lost job '{name}' is inconsistent.");
                 return;

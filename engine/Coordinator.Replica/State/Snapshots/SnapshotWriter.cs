@@ -75,7 +75,7 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
     /// <summary>
     /// Sends all data that is written from now on to <paramref name="next"/> instead of the current output.
     /// </summary>
-    public void GoOnTo(IBufferWriter<byte> next) => output = next;
+    public void SwitchOutput(IBufferWriter<byte> next) => output = next;
 
     /// <summary>Writes bytes that another writer has already serialized.</summary>
     public void Written(ReadOnlySpan<byte> bytes) => Write(bytes);

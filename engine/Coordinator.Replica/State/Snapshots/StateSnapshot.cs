@@ -13,7 +13,7 @@ namespace Coordinator.Replica.State;
 internal static class StateSnapshot
 {
     /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be displayed.</summary>
-    public const long UnixMsMax = 253_402_300_799_999;
+    public const long MaxUnixMs = 253_402_300_799_999;
 
     /// <summary>
     /// Writes all snapshot sections that precede the configuration keys, followed by the number of keys.
@@ -73,7 +73,7 @@ internal static class StateSnapshot
 
     /// <summary>Reads a wall-clock time, which is 0 if none was recorded.</summary>
     public static long ReadTimeOfDay(CoordinationState state, SnapshotReader reader, string field) =>
-        state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, UnixMsMax) : 0;
+        state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, MaxUnixMs) : 0;
 
     public static string ReadLabel(SnapshotReader reader, string field)
     {

@@ -71,7 +71,7 @@ internal static class ConsolePage
 
     private static Task WriteAsync(HttpContext context, string name, byte[] content, bool isKept)
     {
-        bool isKnown = EntityTag.TryAnswerNotModified(context, $"\"{Version}\"");
+        bool isKnown = EntityTag.TryRespondNotModified(context, $"\"{Version}\"");
         IHeaderDictionary headers = context.Response.Headers;
         headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy = ContentSecurityPolicy;

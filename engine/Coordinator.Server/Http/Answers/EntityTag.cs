@@ -23,12 +23,12 @@ internal static class EntityTag
     /// Sets the ETag header, and responds with 304 Not Modified if the client already has that version.
     /// </summary>
     /// <returns>True if the response is complete. False if the calling code must write the full response.</returns>
-    public static bool TryAnswerNotModified(HttpContext context, string tag)
+    public static bool TryRespondNotModified(HttpContext context, string tag)
     {
         context.Response.Headers.ETag = tag;
         if (!IsIn(context.Request.Headers.IfNoneMatch, tag))
             return false;
-        Answers.SetSecurityHeaders(context.Response.Headers);
+        Replies.SetSecurityHeaders(context.Response.Headers);
         context.Response.StatusCode = StatusCodes.Status304NotModified;
         return true;
     }

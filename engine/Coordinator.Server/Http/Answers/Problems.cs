@@ -49,8 +49,8 @@ internal static class Problems
         _ => StatusCodes.Status500InternalServerError,
     };
 
-    public static Task WriteAsync(HttpContext context, RequestRefusal refusal) =>
-        WriteAsync(context, refusal.Code, refusal.Message);
+    public static Task WriteAsync(HttpContext context, RequestRejection rejection) =>
+        WriteAsync(context, rejection.Code, rejection.Message);
 
     /// <summary>Writes an error response.</summary>
     /// <param name="status">Overrides the code's default status with a more precise one.</param>
@@ -73,7 +73,7 @@ internal static class Problems
             context.Response.Headers.WWWAuthenticate = "Bearer";
         if (status == StatusCodes.Status503ServiceUnavailable || QuotaRules.IsWorthWaiting(quota))
             context.Response.Headers.RetryAfter = "1";
-        return Answers.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
+        return Replies.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
     /// <summary>

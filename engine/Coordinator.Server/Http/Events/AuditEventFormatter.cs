@@ -19,13 +19,13 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
     public static Watch ReadWatch(HttpContext context, RequestFields fields)
     {
         if (fields.Has("limit"))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
         // Last-Event-ID overrides "after", because a reconnecting browser repeats its original parameters.
         long? after = fields.NonNegativeNumber("after");
         if (EventStreams.LastEventId(context, fields) is { } last)
             after = last;
         if (after == long.MaxValue)
-            fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
         return new Watch
         {
             Audit = new WatchAudit { FromNumber = after is { } known and < long.MaxValue ? known + 1 : 0 },
@@ -38,8 +38,8 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         ServerSentEventBuffer text = new();
         if (!_hasBegun || page.Audit.Count == 0)
         {
-            long told = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
-            text.AddEvent("progress", told, ResponseJson.Default.ProgressJson, new(Number: told));
+            long reported = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
+            text.AddEvent("progress", reported, ResponseJson.Default.ProgressJson, new(Number: reported));
         }
         _hasBegun = true;
         foreach (AuditRecord record in page.Audit)

@@ -22,10 +22,10 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
     public static Watch ReadWatch(HttpContext context, RequestFields fields, int groups, out ConfigEventFormatter events)
     {
         foreach (string name in ListingFields.Where(fields.Has))
-            fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" applies only to listings and cannot be used with a watch.");
+            fields.Reject(ErrorCode.InvalidRequest, $"\"{name}\" applies only to listings and cannot be used with a watch.");
         bool isKey = fields.Has("key");
         if (isKey && fields.Has("prefix"))
-            fields.Refuse(ErrorCode.InvalidRequest, "A watch accepts either \"key\" or \"prefix\", but not both.");
+            fields.Reject(ErrorCode.InvalidRequest, "A watch accepts either \"key\" or \"prefix\", but not both.");
         WatchConfig config = new()
         {
             Key = isKey

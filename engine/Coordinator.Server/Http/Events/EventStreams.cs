@@ -27,7 +27,7 @@ internal sealed class EventStreams(
         // Reject long.MaxValue, because the stream resumes at the id plus one, which would overflow.
         if (HttpQueries.TryReadNumber(context.Request.Headers["Last-Event-ID"], out long? last) && last != long.MaxValue)
             return last;
-        fields.Refuse(
+        fields.Reject(
             ErrorCode.InvalidRequest, "Last-Event-ID must be an integer: the id of an event from this stream.");
         return null;
     }
@@ -41,12 +41,12 @@ internal sealed class EventStreams(
     public async Task ServeAsync(HttpContext context, Watch watch, RequestFields fields, IWatchEventFormatter formatter)
     {
         fields.ReadGroup(gateway.Groups);
-        if (fields.Validate() is { } refusal)
+        if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
-        LastingRequests lasting = InterfaceServices.LastingRequestsOf(context);
+        LongRunningRequests lasting = InterfaceServices.LongRunningRequestsOf(context);
         bool hasPlace = Interlocked.Increment(ref _open) <= options.StreamsMax;
         bool hasConnection = lasting.TryEnter();
         try
@@ -58,7 +58,9 @@ internal sealed class EventStreams(
             else
             {
                 await Problems.WriteAsync(
-                    context, ErrorCode.TooManyWatches, hasPlace ? lasting.Refusal : $"This server has reached its limit of {options.StreamsMax} open event streams.");
+                    context, ErrorCode.TooManyWatches, hasPlace
+                        ? lasting.Rejection
+                        : $"This server has reached its limit of {options.StreamsMax} open event streams.");
             }
         }
         finally
@@ -76,7 +78,7 @@ internal sealed class EventStreams(
         // Wait for the first batch of watch events before sending the HTTP status, so that an invalid watch gets a
         // regular error response.
         WatchPage first = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
-        Answers.SetPositionHeaders(context, first.Position);
+        Replies.SetPositionHeaders(context, first.Position);
         if (first.Error != ErrorCode.Ok)
         {
             await Problems.WriteAsync(context, first.Error, first.Message, quota: first.Quota);
@@ -89,7 +91,7 @@ internal sealed class EventStreams(
         for (WatchPage? page = first; ; page = await pages.NextAsync(options.StreamSilenceMax, time))
         {
             // Close the stream when the caller's access token expires or is revoked.
-            if (!await caller.IsStillGoodAsync(context.RequestAborted))
+            if (!await caller.IsStillValidAsync(context.RequestAborted))
                 page = new WatchPage { Error = ErrorCode.Unauthenticated, Message = Caller.Ended };
             // Request the next batch of watch events only after the client has read the current batch.
             if (!await stream.SendAsync(PiecesOf(page, formatter)) || page is { Error: not ErrorCode.Ok })

@@ -31,12 +31,12 @@ internal sealed class WatchReader : IAsyncDisposable
 
     /// <summary>Waits for the next batch of watch events. A batch that carries an error is the last one.</summary>
     /// <returns>The batch, or null on timeout, in which case the next call continues the wait.</returns>
-    public async Task<WatchPage?> NextAsync(TimeSpan patience, TimeProvider time)
+    public async Task<WatchPage?> NextAsync(TimeSpan timeout, TimeProvider time)
     {
         _next ??= _pages.MoveNextAsync().AsTask();
         try
         {
-            bool more = await _next.WaitAsync(patience, time, CancellationToken.None);
+            bool more = await _next.WaitAsync(timeout, time, CancellationToken.None);
             _next = null;
             return more ? _pages.Current : LastPage(ErrorCode.Internal);
         }

@@ -66,7 +66,8 @@ internal sealed record AccessPolicyJson(
             if (at >= 0)
                 read.Add(known[at]);
             else
-                fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
+                fields.Reject(ErrorCode.InvalidRequest,
+                    $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
         }
         return [.. read];
     }
@@ -77,8 +78,8 @@ internal sealed record AccessPolicyJson(
 
     private static T Checked<T>(RequestFields whole, RequestFields part, T read)
     {
-        if (part.Validate() is { } refusal)
-            whole.Refuse(refusal.Code, refusal.Message);
+        if (part.Validate() is { } rejection)
+            whole.Reject(rejection.Code, rejection.Message);
         return read;
     }
 }

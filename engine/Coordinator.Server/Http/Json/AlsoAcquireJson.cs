@@ -15,8 +15,8 @@ internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
         foreach (RequestFields one in fields.List("also"))
         {
             also.Add(ReadOne(one));
-            if (one.Validate() is { } refusal)
-                fields.Refuse(refusal.Code, refusal.Message);
+            if (one.Validate() is { } rejection)
+                fields.Reject(rejection.Code, rejection.Message);
         }
         return also;
     }

@@ -28,8 +28,8 @@ internal static class TransactionJson
 
     private static T Checked<T>(RequestFields whole, RequestFields part, T read)
     {
-        if (part.Validate() is { } refusal)
-            whole.Refuse(refusal.Code, refusal.Message);
+        if (part.Validate() is { } rejection)
+            whole.Reject(rejection.Code, rejection.Message);
         return read;
     }
 
@@ -70,7 +70,7 @@ internal static class TransactionJson
         }
         else
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
+            fields.Reject(ErrorCode.InvalidRequest,
                 "Each entry in \"compare\" must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
         }
 
@@ -88,9 +88,9 @@ internal static class TransactionJson
         if (fields.Has("get"))
             return new ConfigOperation { Get = new ReadKey { Key = fields.Text("get") ?? "" } };
         if (fields.Has("txn") || fields.Has("then"))
-            fields.Refuse(ErrorCode.NestedTransaction, "Transactions cannot be nested.");
+            fields.Reject(ErrorCode.NestedTransaction, "Transactions cannot be nested.");
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "An operation must have one of these fields: put, delete, deletePrefix, get.");
+            fields.Reject(ErrorCode.InvalidRequest, "An operation must have one of these fields: put, delete, deletePrefix, get.");
         return new ConfigOperation();
     }
 
@@ -103,11 +103,11 @@ internal static class TransactionJson
             BindSession = fields.Flag("bindSession") ?? false,
         };
         if (!ConfigResource.IsMediaType(put.ContentType))
-            fields.Refuse(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a valid media type.");
+            fields.Reject(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a valid media type.");
         if (ReadValue(fields) is { } value)
             put.Value = value;
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "A \"put\" operation requires \"value\" (text) or \"valueBase64\".");
+            fields.Reject(ErrorCode.InvalidRequest, "A \"put\" operation requires \"value\" (text) or \"valueBase64\".");
         return put;
     }
 
@@ -123,7 +123,7 @@ internal static class TransactionJson
         }
         catch (FormatException)
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "\"valueBase64\" is not valid Base64.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"valueBase64\" is not valid Base64.");
             return ByteString.Empty;
         }
     }

@@ -26,20 +26,20 @@ internal static class AtRevision
         long revision = fields.PositiveNumber("revision");
         long unixMs = fields.UnixMilliseconds("at");
         if (isBoth)
-            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
+            fields.Reject(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
         if (unixMs == 0)
             return revision;
         fields.ReadGroup(gateway.Groups);
         Query query = new() { FindRevision = new FindRevision { UnixMs = unixMs, Prefix = prefix } };
         int? group = isKey ? GroupOfName.Of(prefix, gateway.Groups) : fields.RequestedGroup;
-        QueryAnswer answer = await gateway.QueryAsync(group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
-        if (answer.Error != ErrorCode.Ok)
+        QueryAnswer response = await gateway.QueryAsync(group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+        if (response.Error != ErrorCode.Ok)
         {
-            await Problems.WriteAsync(context, answer.Error, ErrorText.WithOldestTime(answer), answer.LeaderHint);
+            await Problems.WriteAsync(context, response.Error, ErrorText.WithOldestTime(response), response.LeaderHint);
             return null;
         }
-        Answers.SetHeader(context, Header, answer.Revision);
-        return answer.Revision;
+        Replies.SetHeader(context, Header, response.Revision);
+        return response.Revision;
     }
 
     public static string TextOf(long unixMs) =>

@@ -22,10 +22,10 @@ internal static class HttpCommands
         // Reject a request id without a session. Otherwise, the caller would wrongly assume that retries are
         // deduplicated.
         if (command.SessionId == 0 && (command.RequestId > 0 || command.AnsweredBelow > 0))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"sessionId\" is required because request ids are scoped to a session.");
         if (command.AnsweredBelow > command.RequestId)
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
+            fields.Reject(ErrorCode.InvalidRequest,
                 "\"answeredBelow\" requires \"requestId\" and must not be greater than it.");
         }
 
@@ -37,9 +37,9 @@ internal static class HttpCommands
     public static async Task<CommandAnswer?> ExecuteAsync(
         HttpContext context, RequestTarget target, CheckedGateway gateway, Command command, RequestFields fields)
     {
-        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is not { } refusal)
+        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is not { } rejection)
             return await ExecuteAsync(context, gateway, command, fields);
-        await Problems.WriteAsync(context, refusal);
+        await Problems.WriteAsync(context, rejection);
         return null;
     }
 
@@ -50,27 +50,27 @@ internal static class HttpCommands
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields)
     {
         Caller caller = InterfaceServices.CallerOf(context);
-        CommandAnswer answer = command.AcquireLock is { WaitUs: not 0 }
+        CommandAnswer response = command.AcquireLock is { WaitUs: not 0 }
             ? await WaitAsync(context, gateway, command, fields, caller)
             : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
-        Answers.SetPositionHeaders(context, answer.Position);
-        if (answer.Result.Error == ErrorCode.Ok)
-            return answer;
-        await Problems.WriteAsync(context, answer.Result.Error, answer.Message, answer.LeaderHint, quota: answer.Result.Quota);
+        Replies.SetPositionHeaders(context, response.Position);
+        if (response.Result.Error == ErrorCode.Ok)
+            return response;
+        await Problems.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);
         return null;
     }
 
     private static async Task<CommandAnswer> WaitAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
     {
-        LastingRequests lasting = InterfaceServices.LastingRequestsOf(context);
+        LongRunningRequests lasting = InterfaceServices.LongRunningRequestsOf(context);
         if (!lasting.TryEnter())
-            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Overloaded }, Message = lasting.Refusal };
+            return new CommandAnswer { Result = new CommandResult { Error = ErrorCode.Overloaded }, Message = lasting.Rejection };
         try
         {
-            return caller.IsForGood
+            return caller.NeverExpires
                 ? await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted)
-                : await WaitWhileGoodAsync(context, gateway, command, fields, caller);
+                : await WaitWhileAuthenticatedAsync(context, gateway, command, fields, caller);
         }
         finally
         {
@@ -82,18 +82,18 @@ internal static class HttpCommands
     /// Executes an acquire request that may wait. If the caller's credential becomes invalid, the wait is canceled as
     /// if the caller had disconnected.
     /// </summary>
-    private static async Task<CommandAnswer> WaitWhileGoodAsync(
+    private static async Task<CommandAnswer> WaitWhileAuthenticatedAsync(
         HttpContext context, CheckedGateway gateway, Command command, RequestFields fields, Caller caller)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-        Task<CommandAnswer> answering = gateway.ExecuteAsync(fields.RequestedGroup, command, caller, ended.Token);
+        Task<CommandAnswer> responding = gateway.ExecuteAsync(fields.RequestedGroup, command, caller, ended.Token);
         Task outdated = caller.WhenOutdatedAsync(InterfaceServices.TimeOf(context), ended.Token);
-        await Task.WhenAny(answering, outdated);
+        await Task.WhenAny(responding, outdated);
         await ended.CancelAsync();
         await outdated;
         try
         {
-            return await answering;
+            return await responding;
         }
         catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
         {

@@ -20,17 +20,17 @@ internal static class HttpQueries
         query.Serializable = fields.Choice("consistency", "linearizable", "serializable") == "serializable";
         query.SeenIndex = SeenIndex(context, fields);
         fields.ReadGroup(gateway.Groups);
-        if (fields.Validate() is { } refusal)
+        if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return null;
         }
-        QueryAnswer answer = await gateway.QueryAsync(
+        QueryAnswer response = await gateway.QueryAsync(
             fields.RequestedGroup, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets);
-        Answers.SetPositionHeaders(context, answer.Position);
-        if (answer.Error == ErrorCode.Ok)
-            return answer;
-        await Problems.WriteAsync(context, answer.Error, answer.Message, answer.LeaderHint);
+        Replies.SetPositionHeaders(context, response.Position);
+        if (response.Error == ErrorCode.Ok)
+            return response;
+        await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
         return null;
     }
 
@@ -39,9 +39,9 @@ internal static class HttpQueries
     /// state that is older than that response (safety rule 23).
     /// </summary>
     public static long SeenIndex(HttpContext context, RequestFields fields) =>
-        TryReadNumber(context.Request.Headers[Answers.IndexHeader], out long? index)
+        TryReadNumber(context.Request.Headers[Replies.IndexHeader], out long? index)
             ? index ?? 0
-            : fields.Refuse(ErrorCode.InvalidRequest, $"{Answers.IndexHeader} must be an integer: the index from an earlier response.");
+            : fields.Reject(ErrorCode.InvalidRequest, $"{Replies.IndexHeader} must be an integer: the index from an earlier response.");
 
     /// <summary>Parses a numeric header.</summary>
     /// <param name="number">The value, or null if the header is missing.</param>

@@ -10,64 +10,64 @@ namespace Coordinator.Server.Http;
 /// </summary>
 internal static class JsonBody
 {
-    public static async Task<RequestFields> ReadAsync(HttpContext context, int bytesMax)
+    public static async Task<RequestFields> ReadAsync(HttpContext context, int maxBytes)
     {
         Dictionary<string, RequestField> fields = new(StringComparer.Ordinal);
         RequestFields result = new(fields, untyped: false);
-        ReadOnlyMemory<byte>? body = await RequestBody.ReadAsync(context, bytesMax);
+        ReadOnlyMemory<byte>? body = await RequestBody.ReadAsync(context, maxBytes);
         if (body is null)
         {
-            result.Refuse(ErrorCode.RequestTooLarge, $"The request body exceeds the limit of {bytesMax} bytes.");
+            result.Reject(ErrorCode.RequestTooLarge, $"The request body exceeds the limit of {maxBytes} bytes.");
         }
         else if (!body.Value.IsEmpty
-            && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields)) is { } refusal)
+            && (ContentTypeProblem(context.Request) ?? Parse(body.Value, fields)) is { } rejection)
         {
-            result.Refuse(refusal.Code, refusal.Message);
+            result.Reject(rejection.Code, rejection.Message);
         }
 
         return result;
     }
 
-    private static RequestRefusal? ContentTypeProblem(HttpRequest request)
+    private static RequestRejection? ContentTypeProblem(HttpRequest request)
     {
         string? contentType = request.ContentType;
         if (request.Headers.ContentEncoding.Count > 0)
-            return new RequestRefusal(ErrorCode.UnsupportedContentType, "Content-Encoding is not supported for request bodies.");
+            return new RequestRejection(ErrorCode.UnsupportedContentType, "Content-Encoding is not supported for request bodies.");
         if (contentType is null)
             return null;
         if (MediaTypeHeaderValue.TryParse(contentType, out MediaTypeHeaderValue? type)
             && type.MediaType.Equals("application/json", StringComparison.OrdinalIgnoreCase))
         {
-            return JsonEncoding.IsKnown(type) ? null : new RequestRefusal(ErrorCode.UnsupportedContentType,
+            return JsonEncoding.IsKnown(type) ? null : new RequestRejection(ErrorCode.UnsupportedContentType,
                 $"The charset {type.Charset} is not supported. Send UTF-8 (with curl, add -H 'Content-Type: application/json').");
         }
 
-        return new RequestRefusal(ErrorCode.UnsupportedContentType,
+        return new RequestRejection(ErrorCode.UnsupportedContentType,
             $"The content type \"{contentType}\" is not supported. Send JSON (with curl, add -H 'Content-Type: application/json').");
     }
 
-    private static RequestRefusal? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields)
+    private static RequestRejection? Parse(ReadOnlyMemory<byte> body, Dictionary<string, RequestField> fields)
     {
-        if (JsonEncoding.Read(body, out ReadOnlyMemory<byte> utf8) is { } refusal)
-            return refusal;
+        if (JsonEncoding.Read(body, out ReadOnlyMemory<byte> utf8) is { } rejection)
+            return rejection;
         try
         {
             using JsonDocument document =
                 JsonDocument.Parse(utf8, new JsonDocumentOptions { AllowDuplicateProperties = false, MaxDepth = 8 });
             if (document.RootElement.ValueKind != JsonValueKind.Object)
-                return new RequestRefusal(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
+                return new RequestRejection(ErrorCode.InvalidRequest, "The request body must be a JSON object.");
             Add(document.RootElement, fields);
             return null;
         }
         catch (JsonException e)
         {
-            return new RequestRefusal(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {e.Message}");
+            return new RequestRejection(ErrorCode.InvalidRequest, $"The request body is not valid JSON: {e.Message}");
         }
         catch (InvalidOperationException)
         {
             // The JSON reader throws this exception for an escape sequence that is not a valid character, such as the
             // lone surrogate \ud800.
-            return new RequestRefusal(ErrorCode.InvalidRequest, "The request body contains a string that is not valid Unicode.");
+            return new RequestRejection(ErrorCode.InvalidRequest, "The request body contains a string that is not valid Unicode.");
         }
     }
 

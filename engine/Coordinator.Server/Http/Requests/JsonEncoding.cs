@@ -22,13 +22,13 @@ internal static class JsonEncoding
     /// <summary>Converts a body to UTF-8.</summary>
     /// <param name="utf8">The text in UTF-8, without a byte order mark.</param>
     /// <returns>Null on success, otherwise the error.</returns>
-    public static RequestRefusal? Read(ReadOnlyMemory<byte> body, out ReadOnlyMemory<byte> utf8)
+    public static RequestRejection? Read(ReadOnlyMemory<byte> body, out ReadOnlyMemory<byte> utf8)
     {
         utf8 = body;
         switch (body.Span)
         {
             case [0xFF, 0xFE, 0, 0, ..] or [0, 0, 0xFE, 0xFF, ..]:
-                return new RequestRefusal(ErrorCode.InvalidRequest, "The request body is encoded as UTF-32, which is not supported. Send UTF-8.");
+                return new RequestRejection(ErrorCode.InvalidRequest, "The request body is encoded as UTF-32, which is not supported. Send UTF-8.");
             case [0xEF, 0xBB, 0xBF, ..]:
                 utf8 = body[3..];
                 break;
@@ -42,10 +42,10 @@ internal static class JsonEncoding
                 return FromUtf16(body, isBigEndian: true, out utf8);
         }
         // The JSON reader validates strings only when they are read, so check the whole body here.
-        return Utf8.IsValid(utf8.Span) ? null : new RequestRefusal(ErrorCode.InvalidRequest, "The request body is not valid UTF-8.");
+        return Utf8.IsValid(utf8.Span) ? null : new RequestRejection(ErrorCode.InvalidRequest, "The request body is not valid UTF-8.");
     }
 
-    private static RequestRefusal? FromUtf16(ReadOnlyMemory<byte> body, bool isBigEndian, out ReadOnlyMemory<byte> utf8)
+    private static RequestRejection? FromUtf16(ReadOnlyMemory<byte> body, bool isBigEndian, out ReadOnlyMemory<byte> utf8)
     {
         utf8 = default;
         try
@@ -56,7 +56,7 @@ internal static class JsonEncoding
         }
         catch (DecoderFallbackException)
         {
-            return new RequestRefusal(ErrorCode.InvalidRequest, "The request body appears to be UTF-16 but contains invalid sequences.");
+            return new RequestRejection(ErrorCode.InvalidRequest, "The request body appears to be UTF-16 but contains invalid sequences.");
         }
     }
 }

@@ -23,12 +23,12 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
             return new Preconditions(version, revision);
         if (match.Count + noneMatch.Count > 1 || revision is not null)
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
+            fields.Reject(ErrorCode.InvalidRequest,
                 "Specify only one of If-Match, If-None-Match and \"expectedRevision\".");
         }
         else if (noneMatch.Count == 1 && noneMatch[0] != "*")
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
+            fields.Reject(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
         }
         else if (noneMatch.Count == 1)
         {
@@ -40,7 +40,7 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
         }
         else
         {
-            fields.Refuse(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
+            fields.Reject(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
         }
 
         return default;

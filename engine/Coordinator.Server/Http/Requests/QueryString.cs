@@ -21,9 +21,9 @@ internal static class QueryString
             string? name = PercentEncoding.Decode(equals < 0 ? pair : pair[..equals], plusIsSpace: true);
             string? value = equals < 0 ? "" : PercentEncoding.Decode(pair[(equals + 1)..], plusIsSpace: true);
             if (name is null || value is null)
-                result.Refuse(ErrorCode.InvalidRequest, "The query string is not valid percent-encoded UTF-8.");
+                result.Reject(ErrorCode.InvalidRequest, "The query string is not valid percent-encoded UTF-8.");
             else if (!fields.TryAdd(name, new RequestField(FieldKind.Text, value)))
-                result.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" appears more than once in the query string.");
+                result.Reject(ErrorCode.InvalidRequest, $"\"{name}\" appears more than once in the query string.");
         }
         return result;
     }

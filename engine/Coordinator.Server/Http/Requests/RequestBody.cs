@@ -8,12 +8,12 @@ internal static class RequestBody
 {
     /// <summary>Reads the body.</summary>
     /// <returns>
-    /// The body, or null if it exceeds <paramref name="bytesMax"/>, in which case the rest is left unread.
+    /// The body, or null if it exceeds <paramref name="maxBytes"/>, in which case the rest is left unread.
     /// </returns>
-    public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int bytesMax)
+    public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int maxBytes)
     {
         long? stated = context.Request.ContentLength;
-        if (stated > bytesMax)
+        if (stated > maxBytes)
             return null;
         if (stated == 0)
             return ReadOnlyMemory<byte>.Empty;
@@ -22,7 +22,7 @@ internal static class RequestBody
         while (true)
         {
             ReadResult read = await ReadSomeAsync(reader, context.RequestAborted);
-            bool tooLarge = body.WrittenCount + read.Buffer.Length > bytesMax;
+            bool tooLarge = body.WrittenCount + read.Buffer.Length > maxBytes;
             if (!tooLarge)
             {
                 foreach (ReadOnlyMemory<byte> segment in read.Buffer)

@@ -26,7 +26,7 @@ internal readonly record struct RequestField(
 /// </param>
 internal sealed class RequestFields(Dictionary<string, RequestField> fields, bool untyped)
 {
-    private RequestRefusal? _problem;
+    private RequestRejection? _problem;
     private string _groupNamedBy = "";
 
     /// <summary>
@@ -39,10 +39,10 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     /// Returns the first validation error, or null if the request is valid. A field that has not been read is reported
     /// as unknown, so call this method after reading all fields.
     /// </summary>
-    public RequestRefusal? Validate()
+    public RequestRejection? Validate()
     {
         if (_problem is null && fields.Keys.Order(StringComparer.Ordinal).FirstOrDefault() is { } unknown)
-            Refuse(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
+            Reject(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
         return _problem;
     }
 
@@ -57,7 +57,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return 0;
         if (field.Kind is FieldKind.Text or FieldKind.Number && IsCount(field.Text, out long id))
             return id;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
+        return Reject(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
     }
 
     /// <summary>Reads a session id and sets <see cref="RequestedGroup"/> to the session's Raft group.</summary>
@@ -68,7 +68,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
         if (field.Kind is not (FieldKind.Text or FieldKind.Number) || SessionIdFormat.Parse(field.Text, groups) is not { } session)
-            return Refuse(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
+            return Reject(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
         RequireGroup(session.Group, $"session {field.Text}");
         return session.Id;
     }
@@ -84,7 +84,9 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (group < groups)
             RequireGroup((int)group, "\"group\"");
         else
-            Refuse(ErrorCode.InvalidRequest, groups == 1 ? "\"group\" must be 0 because the cluster has only one group." : $"\"group\" must be from 0 to {groups - 1}.");
+            Reject(ErrorCode.InvalidRequest, groups == 1
+                ? "\"group\" must be 0 because the cluster has only one group."
+                : $"\"group\" must be from 0 to {groups - 1}.");
     }
 
     /// <summary>
@@ -94,7 +96,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     public void RequireGroup(int group, string by)
     {
         if (RequestedGroup is { } named && named != group)
-            Refuse(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
+            Reject(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
         (RequestedGroup, _groupNamedBy) = (group, by);
     }
 
@@ -106,7 +108,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return 0;
         if (IsNumber(field) && IsCount(field.Text, out long count) && count <= max)
             return count;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
+        return Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
     }
 
     public string? Text(string name)
@@ -115,7 +117,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Kind == FieldKind.Text)
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
         return null;
     }
 
@@ -125,7 +127,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         string text = Text(name) ?? "";
         if (problemOf(text) is { } problem)
-            Refuse(code, $"\"{name}\": {problem}");
+            Reject(code, $"\"{name}\": {problem}");
         return text;
     }
 
@@ -136,7 +138,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (IsNumber(field) && (field.Text == "0" || IsCount(field.Text, out _)))
             return long.Parse(field.Text, NumberStyles.None, CultureInfo.InvariantCulture);
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
         return null;
     }
 
@@ -146,7 +148,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Text is "true" or "false" && (field.Kind == FieldKind.Flag || untyped))
             return field.Text == "true";
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
         return null;
     }
 
@@ -158,7 +160,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return [];
         if (field.Items is { } items)
             return items;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
         return [];
     }
 
@@ -170,7 +172,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return [];
         if (field.Texts is { } texts)
             return texts;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
         return [];
     }
 
@@ -185,7 +187,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         HoldingKind? kind = HoldingJson.KindOf(name);
         if (kind is null)
-            Refuse(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
+            Reject(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
         return kind;
     }
 
@@ -197,7 +199,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return choices[0];
         if (field.Kind is FieldKind.Text or FieldKind.Flag && choices.Contains(field.Text))
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
         return choices[0];
     }
 
@@ -215,7 +217,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return (long)Math.Ceiling(seconds * 1_000_000);
         }
 
-        Refuse(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
+        Reject(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
         return null;
     }
 
@@ -229,7 +231,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             field.Text, "yyyy-MM-ddTHH:mm:ss.FFFFFFFK", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time);
         return isTime && field.Kind == FieldKind.Text && time > DateTimeOffset.UnixEpoch
             ? time.ToUnixTimeMilliseconds()
-            : Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
+            : Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
     }
 
     /// <summary>
@@ -239,9 +241,9 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     public bool TryTakeWord(string name, string word) =>
         fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);
 
-    public long Refuse(ErrorCode code, string message)
+    public long Reject(ErrorCode code, string message)
     {
-        _problem ??= new RequestRefusal(code, message);
+        _problem ??= new RequestRejection(code, message);
         return 0;
     }
 
@@ -249,7 +251,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         bool found = fields.Remove(name, out field);
         if (!found && required)
-            Refuse(code, $"\"{name}\" is missing.");
+            Reject(code, $"\"{name}\" is missing.");
         return found;
     }
 

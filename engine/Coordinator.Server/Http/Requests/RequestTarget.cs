@@ -43,12 +43,12 @@ internal sealed class RequestTarget
     /// Decodes a resource name from path segments. A slash in the name can be literal or encoded as %2F.
     /// </summary>
     /// <returns>Null if the name is valid, otherwise the error.</returns>
-    public static RequestRefusal? ReadName(ReadOnlySpan<string> segments, out string name)
+    public static RequestRejection? ReadName(ReadOnlySpan<string> segments, out string name)
     {
         name = PercentEncoding.Decode(string.Join('/', segments!)) ?? "";
         if (name.Length == 0 && !segments.IsEmpty && segments is not [""])
-            return new RequestRefusal(ErrorCode.InvalidName, "The name in the path is not valid percent-encoded UTF-8.");
-        return ResourceName.Problem(name) is { } problem ? new RequestRefusal(ErrorCode.InvalidName, problem) : null;
+            return new RequestRejection(ErrorCode.InvalidName, "The name in the path is not valid percent-encoded UTF-8.");
+        return ResourceName.Problem(name) is { } problem ? new RequestRejection(ErrorCode.InvalidName, problem) : null;
     }
 
     private static RequestTarget Parse(ReadOnlySpan<char> raw, PathString pathBase)

@@ -23,7 +23,7 @@ internal readonly record struct SearchCursor(int Group, HoldingKind Kind, string
         {
             return new SearchCursor(number, known, name);
         }
-        fields.Refuse(ErrorCode.InvalidRequest, "\"after\" must be the \"next\" value of an earlier response.");
+        fields.Reject(ErrorCode.InvalidRequest, "\"after\" must be the \"next\" value of an earlier response.");
         return default;
     }
 }

@@ -25,8 +25,8 @@ internal sealed class AccessResource(CheckedGateway gateway)
         RequestFields fields = QueryString.Read(target.Query);
         fields.RequireGroup(0, "the access policy");
         Query query = new() { GetAccessPolicy = new GetAccessPolicy() };
-        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(answer.AccessPolicy));
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(response.AccessPolicy));
     }
 
     /// <summary>
@@ -40,21 +40,21 @@ internal sealed class AccessResource(CheckedGateway gateway)
     /// </remarks>
     private async Task PutAsync(HttpContext context, RequestTarget target)
     {
-        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
+        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.MaxBodyBytes);
         // The expected version uses the same field name as the GET response, so that a caller can edit that response
         // and send it back.
         long? expected = fields.NonNegativeNumber("version");
         PutAccessPolicy put = new() { Policy = AccessPolicyJson.Read(fields) };
         if (expected is { } version)
             put.ExpectedVersion = version;
-        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is { } refusal)
+        if ((QueryString.Read(target.Query).Validate() ?? fields.Validate()) is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
         // Check that all groups support quotas. Skip the check for an invalid policy, so that the caller gets the
         // validation error instead.
-        if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRefusalAsync(context) is { } notYet)
+        if (put.Policy.Quotas.Count > 0 && AccessRules.Check(put.Policy) is null && await FindQuotaRejectionAsync(context) is { } notYet)
         {
             await Problems.WriteAsync(context, notYet.Error, notYet.Message);
             return;
@@ -64,35 +64,36 @@ internal sealed class AccessResource(CheckedGateway gateway)
         {
             // Once the first group has stored the policy, continue even if the caller disconnects. Only the first
             // command counts against the caller's request quota.
-            CommandAnswer answer = await gateway.ExecuteAsync(
+            CommandAnswer response = await gateway.ExecuteAsync(
                 group, new Command { PutAccessPolicy = put.Clone() }, InterfaceServices.CallerOf(context),
                 taken == 0 ? context.RequestAborted : CancellationToken.None, isCounted: taken == 0);
-            if (answer.Result.Error == ErrorCode.ConditionFailed && !put.HasExpectedVersion)
+            if (response.Result.Error == ErrorCode.ConditionFailed && !put.HasExpectedVersion)
             {
-                put.Policy.Version = answer.Result.Version + 1;
+                put.Policy.Version = response.Result.Version + 1;
                 group = 0;
                 continue;
             }
-            if (answer.Result.Error != ErrorCode.Ok)
+            if (response.Result.Error != ErrorCode.Ok)
             {
                 await (taken == 0
-                    ? Problems.WriteAsync(context, answer.Result.Error, answer.Message, answer.LeaderHint)
-                    : Problems.WriteAsync(context, ErrorCode.OutcomeUnknown, DescribeHalfDone(taken, group, answer)));
+                    ? Problems.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint)
+                    : Problems.WriteAsync(context, ErrorCode.OutcomeUnknown, DescribePartialUpdate(taken, group, response)));
                 return;
             }
-            put.Policy.Version = answer.Result.Version;
+            put.Policy.Version = response.Result.Version;
             put.ClearExpectedVersion();
             group++;
             taken = Math.Max(taken, group);
         }
-        await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
+        await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
     }
 
-    private static string DescribeHalfDone(int taken, int group, CommandAnswer refusal)
+    private static string DescribePartialUpdate(int taken, int group, CommandAnswer rejection)
     {
         string who = taken == 1 ? "group 0 has it" : $"groups 0 to {taken - 1} have it";
-        string why = refusal.Message.Length > 0 ? refusal.Message : ErrorText.Of(refusal.Result.Error);
-        return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, without \"version\" or with the current version from GET /v1/access.";
+        string why = rejection.Message.Length > 0 ? rejection.Message : ErrorText.Of(rejection.Result.Error);
+        return $"The policy was not applied to all groups: {who}, but group {group} responded: {why} Send the policy again, "
+            + $"without \"version\" or with the current version from GET /v1/access.";
     }
 
     /// <summary>
@@ -100,20 +101,21 @@ internal sealed class AccessResource(CheckedGateway gateway)
     /// runs an earlier server version would silently drop the policy's quotas. The required feature level guarantees
     /// that no member of the group runs such a version (safety rule 25).
     /// </summary>
-    private async Task<ClusterAnswer?> FindQuotaRefusalAsync(HttpContext context)
+    private async Task<ClusterAnswer?> FindQuotaRejectionAsync(HttpContext context)
     {
         for (int group = 0; group < gateway.Groups; group++)
         {
-            ClusterAnswer answer = await gateway.AdministerAsync(
+            ClusterAnswer response = await gateway.AdministerAsync(
                 new ClusterRequest { Group = group, Describe = new DescribeGroup() }, InterfaceServices.CallerOf(context), context.RequestAborted);
-            if (answer.Error != ErrorCode.Ok)
-                return answer;
-            if (answer.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
+            if (response.Error != ErrorCode.Ok)
+                return response;
+            if (response.Group.FeatureLevel is > 0 and < FeatureLevels.Quotas and var level)
             {
                 return new ClusterAnswer
                 {
                     Error = ErrorCode.MemberNotUpgraded,
-                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
+                    Message = $"Quotas require feature level {FeatureLevels.Quotas}, but group {group} is at level {level}. "
+                        + $"Upgrade all servers, then confirm the upgrade (POST /v1/confirm-upgrade with level {FeatureLevels.Quotas}).",
                 };
             }
         }
@@ -130,10 +132,10 @@ internal sealed class AccessResource(CheckedGateway gateway)
             if (fields.Text("after") is { } after)
                 list.AfterIdentity = after;
         }
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListQuotas = list }, fields) is not { } answer)
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListQuotas = list }, fields) is not { } response)
             return;
-        await Answers.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
-            answer.QuotasEnforced, answer.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), answer.More));
+        await Replies.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
+            response.QuotasEnforced, response.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), response.More));
     }
 
     /// <summary>
@@ -147,7 +149,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         QueryAnswer rights = await gateway.QueryAsync(
             0, new Query { Serializable = true, CheckAccess = new CheckAccess() }, caller, context.RequestAborted);
         AccessPolicy? policy = rights.Error == ErrorCode.Ok ? rights.AccessPolicy : null;
-        await Answers.WriteAsync(context, ResponseJson.Default.CallerJson, new(
+        await Replies.WriteAsync(context, ResponseJson.Default.CallerJson, new(
             identity.Name, identity.Groups, identity.Operator, policy?.Enabled,
             policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(GrantJson.Of) : null));
     }

@@ -30,7 +30,9 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         CreateAccessToken create = new()
         {
             Hash = AccessTokenCache.HashOf(token),
-            Identity = fields.Text("identity", text => string.IsNullOrEmpty(text) ? "A value is required." : ResourceName.LabelProblem(text), ErrorCode.InvalidRequest),
+            Identity = fields.Text("identity", text => string.IsNullOrEmpty(text)
+                ? "A value is required."
+                : ResourceName.LabelProblem(text), ErrorCode.InvalidRequest),
             Groups = { fields.Texts("groups") },
             CreatedUnixMs = now.ToUnixTimeMilliseconds(),
             ExpiresUnixMs = livesUs is { } us ? now.AddMicroseconds(us).ToUnixTimeMilliseconds() : 0,
@@ -39,7 +41,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         fields.RequireGroup(0, "the access token request");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateAccessToken = create }, fields) is not { Result: var result })
             return;
-        await Answers.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
+        await Replies.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
             token, JsonFormat.Id(result.Token), create.Identity, ExpiryOf(create.ExpiresUnixMs)));
     }
 
@@ -52,19 +54,19 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
         };
         fields.RequireGroup(0, "the access token request");
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(answer.AccessTokens.Select(ToJson), answer.More));
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(response.AccessTokens.Select(ToJson), response.More));
     }
 
     private async Task EndAsync(HttpContext context, RequestTarget target, string[] parameters)
     {
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         if (!long.TryParse(parameters[0], NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
-            fields.Refuse(ErrorCode.InvalidRequest, "A token id must be a positive integer. GET /v1/access/tokens lists the ids.");
+            fields.Reject(ErrorCode.InvalidRequest, "A token id must be a positive integer. GET /v1/access/tokens lists the ids.");
         fields.RequireGroup(0, "the access token request");
         Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await Answers.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
+            await Replies.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
     }
 
     private static TokenJson ToJson(AccessTokenInfo token) => new(

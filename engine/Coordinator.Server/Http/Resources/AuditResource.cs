@@ -7,12 +7,12 @@ namespace Coordinator.Server.Http;
 /// Serves <c>/v1/audit</c>, which lists the changes in the audit log, and <c>/v1/audit/refusals</c>, which lists the
 /// requests that this silo rejected.
 /// </summary>
-internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refusals, EventStreams streams)
+internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rejections, EventStreams streams)
 {
     public IReadOnlyList<HttpRoute> Routes =>
     [
         new("GET", "/v1/audit", (context, target, _) => ListAsync(context, target)),
-        new("GET", "/v1/audit/refusals", (context, target, _) => ListRefusalsAsync(context, target)),
+        new("GET", "/v1/audit/refusals", (context, target, _) => ListRejectionsAsync(context, target)),
     ];
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -33,23 +33,23 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRefusals refus
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
         };
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(answer.Audit.Select(AuditRecordJson.Of), answer.More));
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(response.Audit.Select(AuditRecordJson.Of), response.More));
     }
 
     /// <summary>
     /// Lists the requests that this silo has rejected. The caller must have the administer permission, which is checked
     /// by the first Raft group.
     /// </summary>
-    private async Task ListRefusalsAsync(HttpContext context, RequestTarget target)
+    private async Task ListRejectionsAsync(HttpContext context, RequestTarget target)
     {
         RequestFields fields = QueryString.Read(target.Query);
         fields.RequireGroup(0, "the permission check");
         Query query = new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is null)
             return;
-        await Answers.WriteAsync(context, ResponseJson.Default.RefusalListJson, new(refusals.Latest().Select(refusal => new RefusalJson(
-            refusal.Caller, refusal.Address, refusal.What, refusal.Code.ToString(), refusal.Count, refusal.FirstAt, refusal.LastAt))));
+        await Replies.WriteAsync(context, ResponseJson.Default.RejectionListJson, new(rejections.Latest().Select(rejection => new RejectionJson(
+            rejection.Caller, rejection.Address, rejection.What, rejection.Code.ToString(), rejection.Count, rejection.FirstAt, rejection.LastAt))));
     }
 }
 
@@ -64,6 +64,6 @@ internal sealed record AuditRecordJson(
         record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
 }
 
-internal sealed record RefusalListJson(IEnumerable<RefusalJson> Refusals);
+internal sealed record RejectionListJson(IEnumerable<RejectionJson> Rejections);
 
-internal sealed record RefusalJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
+internal sealed record RejectionJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);

@@ -40,7 +40,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         // The prefix is required even if it is empty, so that a caller who omits the field cannot roll back all keys by
         // accident.
         if (!fields.Has("prefix"))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"prefix\" is required. Use an empty prefix to roll back all keys.");
         command.RollBackConfig = new RollBackConfig
         {
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
@@ -55,7 +55,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         fields.ReadGroup(gateway.Groups);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
-            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
@@ -64,9 +64,9 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         Preconditions expected = Preconditions.Read(context.Request, fields);
         bool bindSession = fields.Flag("bindSession") ?? false;
-        if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } refusal)
+        if ((fields.Validate() ?? ContentTypeProblem(context.Request)) is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
         if (await RequestBody.ReadAsync(context, Limits.ValueBytesMax) is not { } value)
@@ -87,7 +87,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (expected.ModifyRevision is { } revision)
             command.PutConfig.ExpectedModifyRevision = revision;
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
+            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
     }
 
     private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
@@ -100,10 +100,10 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             command.DeleteConfig.ExpectedVersion = version;
         if (expected.ModifyRevision is { } revision)
             command.DeleteConfig.ExpectedModifyRevision = revision;
-        if (fields.Validate() is { } refusal)
-            await Problems.WriteAsync(context, refusal);
+        if (fields.Validate() is { } rejection)
+            await Problems.WriteAsync(context, rejection);
         else if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await Answers.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
@@ -112,24 +112,24 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (await AtRevision.ReadAsync(context, gateway, fields, key, isKey: true) is not { } revision)
             return;
         Query query = new() { GetConfig = new GetConfig { Key = key, Revision = revision } };
-        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is not { } answer)
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is not { } response)
             return;
-        ConfigEntry entry = answer.Entries[0];
-        Answers.SetHeader(context, "X-Coordinator-Version", entry.Version);
-        Answers.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
-        Answers.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
+        ConfigEntry entry = response.Entries[0];
+        Replies.SetHeader(context, "X-Coordinator-Version", entry.Version);
+        Replies.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
+        Replies.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
         if (entry.ModifyUnixMs != 0)
             context.Response.Headers["X-Coordinator-Modified-At"] = AtRevision.TextOf(entry.ModifyUnixMs);
         if (gateway.IsSecret(key))
             context.Response.Headers["X-Coordinator-Secret"] = "true";
         if (entry.SessionId != 0)
-            context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(answer.Position).Format(entry.SessionId);
-        if (EntityTag.TryAnswerNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
+            context.Response.Headers["X-Coordinator-Session"] = gateway.SessionsOf(response.Position).Format(entry.SessionId);
+        if (EntityTag.TryRespondNotModified(context, EntityTag.OfKey(entry.ModifyRevision)))
             return;
         // The .NET client can store any text as the content type, including text that is not a valid header value. Use
         // the default content type in that case.
         context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
-        await Answers.WriteBodyAsync(context, entry.Value.Memory);
+        await Replies.WriteBodyAsync(context, entry.Value.Memory);
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -152,26 +152,27 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             return;
         list.Revision = revision;
         bool showsSecrets = fields.Choice("secrets", "false", "true") == "true";
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } answer
-            && !EntityTag.TryAnswerNotModified(context, EntityTag.OfListing(answer.Position.Revision)))
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListConfig = list }, fields, showsSecrets) is { } response
+            && !EntityTag.TryRespondNotModified(context, EntityTag.OfListing(response.Position.Revision)))
         {
-            IEnumerable<ConfigEntryJson> entries = answer.Entries.Select(entry =>
-                new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
-            await Answers.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly ? new(Count: answer.Count) : new(entries, answer.More));
+            IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
+                new ConfigEntryJson(gateway.SessionsOf(response.Position),
+                    entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
+            await Replies.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly ? new(Count: response.Count) : new(entries, response.More));
         }
     }
 
-    private static RequestRefusal? ContentTypeProblem(HttpRequest request)
+    private static RequestRejection? ContentTypeProblem(HttpRequest request)
     {
         if (request.Headers.ContentEncoding.Count > 0)
         {
-            return new RequestRefusal(
+            return new RequestRejection(
                 ErrorCode.UnsupportedContentType, "Content-Encoding is not supported. Send the value unencoded.");
         }
 
         if (request.ContentType is null || IsMediaType(request.ContentType))
             return null;
-        return new RequestRefusal(ErrorCode.UnsupportedContentType,
+        return new RequestRejection(ErrorCode.UnsupportedContentType,
             $"\"{request.ContentType}\" is not a valid media type of at most {Limits.LabelBytesMax} ASCII characters.");
     }
 

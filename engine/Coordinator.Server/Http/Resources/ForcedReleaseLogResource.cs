@@ -19,10 +19,10 @@ internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
             AfterNumber = fields.NonNegativeNumber("after") ?? 0,
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
         };
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListForcedReleases = list }, fields) is { } answer)
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListForcedReleases = list }, fields) is { } response)
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
-                answer.ForcedReleases.Select(forced => ToJson(gateway.SessionsOf(answer.Position), forced)), answer.More));
+            await Replies.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
+                response.ForcedReleases.Select(forced => ToJson(gateway.SessionsOf(response.Position), forced)), response.More));
         }
     }
 

@@ -30,8 +30,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     {
         RequestFields fields = QueryString.Read(target.Query);
         ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
-        if (await ExecuteAsync(context, fields, null, request) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(answer.Group));
+        if (await ExecuteAsync(context, fields, null, request) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(response.Group));
     }
 
     private async Task AddAsync(HttpContext context, RequestTarget target, int group)
@@ -45,8 +45,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
             Replaces = fields.PositiveNumber("replaces"),
         };
         ClusterRequest request = new() { Group = group, AddPeer = grow };
-        if (await ExecuteAsync(context, fields, target, request) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: answer.PeerId, Role: RoleOf(answer)));
+        if (await ExecuteAsync(context, fields, target, request) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: response.PeerId, Role: RoleOf(response)));
     }
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -60,7 +60,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         }
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
         if (await ExecuteAsync(context, fields, target, request) is not null)
-            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
+            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
     }
 
     private async Task TransferAsync(HttpContext context, RequestTarget target, int group)
@@ -68,8 +68,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         TransferLeadership transfer = new() { ToPeerId = fields.PositiveNumber("to") };
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
-        if (await ExecuteAsync(context, fields, target, request) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: answer.Group.LeaderPeerId, Term: answer.Group.Term));
+        if (await ExecuteAsync(context, fields, target, request) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
     }
 
     private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
@@ -77,13 +77,13 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         if (fields.Flag("formerHoldersStopped") != true)
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
+            fields.Reject(ErrorCode.InvalidRequest,
                 "Processes that held locks before the restore may still be running. If all of them have stopped, send \"formerHoldersStopped\": true.");
         }
         fields.RequireGroup(group, "the path");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
             return;
-        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
+        await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
     }
 
     /// <summary>
@@ -98,11 +98,11 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         for (int group = 0; group < gateway.Groups; group++)
         {
             ClusterRequest request = new() { Group = group, ConfirmUpgrade = confirm };
-            if (await ExecuteAsync(context, fields, target, request) is not { } answer)
+            if (await ExecuteAsync(context, fields, target, request) is not { } response)
                 return;
-            level = Math.Min(level, answer.Group.FeatureLevel);
+            level = Math.Min(level, response.Group.FeatureLevel);
         }
-        await Answers.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
+        await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
     }
 
     /// <summary>Validates and executes an administration request.</summary>
@@ -114,24 +114,24 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     private async Task<ClusterAnswer?> ExecuteAsync(
         HttpContext context, RequestFields fields, RequestTarget? target, ClusterRequest request)
     {
-        RequestRefusal? surplus = target is null ? null : QueryString.Read(target.Query).Validate();
-        if ((surplus ?? fields.Validate()) is { } refusal)
+        RequestRejection? surplus = target is null ? null : QueryString.Read(target.Query).Validate();
+        if ((surplus ?? fields.Validate()) is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return null;
         }
-        ClusterAnswer answer = await gateway.AdministerAsync(request, InterfaceServices.CallerOf(context), context.RequestAborted);
+        ClusterAnswer response = await gateway.AdministerAsync(request, InterfaceServices.CallerOf(context), context.RequestAborted);
         SetPosition(context, request.Group);
-        if (answer.Error == ErrorCode.Ok)
-            return answer;
-        await Problems.WriteAsync(context, answer.Error, answer.Message);
+        if (response.Error == ErrorCode.Ok)
+            return response;
+        await Problems.WriteAsync(context, response.Error, response.Message);
         return null;
     }
 
     private void SetPosition(HttpContext context, int group)
     {
         if (group < gateway.Groups)
-            Answers.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
+            Replies.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
     }
 
     private static GroupJson ToJson(GroupDescription group) => new(
@@ -144,8 +144,8 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     /// Returns the current role of the peer that was added. A new peer starts as a learner, but a retried request may
     /// find that the peer has since become a voter.
     /// </summary>
-    private static string RoleOf(ClusterAnswer answer) =>
-        answer.Group?.Peers.FirstOrDefault(peer => peer.PeerId == answer.PeerId)?.Role ?? "learner";
+    private static string RoleOf(ClusterAnswer response) =>
+        response.Group?.Peers.FirstOrDefault(peer => peer.PeerId == response.PeerId)?.Role ?? "learner";
 
     private static ByteString ReadNonce(RequestFields fields)
     {
@@ -153,7 +153,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
             return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(CommandRules.NonceBytes));
         if (Guid.TryParse(text, out Guid nonce))
             return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         return ByteString.Empty;
     }
 

@@ -35,8 +35,8 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
             return;
         }
         Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
-        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(answer.Position), answer.Locks[0]));
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -49,12 +49,12 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
             AfterName = fields.Text("after", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             Limit = (int)fields.PositiveNumber("limit", Limits.PageItemsMax),
         };
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } answer)
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } response)
         {
-            IEnumerable<HoldingJson> items = answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info));
-            await Answers.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
+            IEnumerable<HoldingJson> items = response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info));
+            await Replies.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
                 Locks: kind == HoldingKind.Lock ? items : null, Semaphores: kind == HoldingKind.Semaphore ? items : null,
-                Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, answer.More));
+                Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, response.More));
         }
     }
 }

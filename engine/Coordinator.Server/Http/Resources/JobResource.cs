@@ -40,7 +40,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             await WriteDoneAsync(context, name, JobChange.Remove);
     }
 
-    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => Answers.WriteAsync(
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => Replies.WriteAsync(
         context, ResponseJson.Default.JobResultJson, change switch
         {
             JobChange.Pause => new(name, Paused: true),
@@ -53,8 +53,8 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
     {
         RequestFields fields = QueryString.Read(target.Query);
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
-        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(answer.Jobs[0]));
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(response.Jobs[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -68,8 +68,8 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             Abandoned = fields.Flag("abandoned") ?? false,
             Runs = RunsOf(fields, byDefault: 1),
         };
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.JobPageJson, new(answer.Jobs.Select(JobJson.Of), answer.More));
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
     }
 
     /// <summary>Reads the "runs" field, which is the number of past runs to return for each job.</summary>

@@ -22,7 +22,7 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
             fill(command, name, fields);
             if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
                 return;
-            await Answers.WriteAsync(context, ResponseJson.Default.JobResultJson, command switch
+            await Replies.WriteAsync(context, ResponseJson.Default.JobResultJson, command switch
             {
                 { PutJob: not null } => new(name, ScheduleVersion: result.Token),
                 { AcquireLock: not null } => new(name, gateway.SessionsOf(fields).Format(command.SessionId), result.Token, result.Floor),
@@ -67,7 +67,7 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
         if (fields.Microseconds("retryAfterSeconds", ErrorCode.InvalidHoldTime, TimeSpan.Zero, Limits.HoldMax) is { } retryAfterUs)
             result.RetryAfterUs = retryAfterUs;
         if (result.HasRetryAfterUs && result.Outcome is not (RunOutcome.Failed or RunOutcome.Stopped))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"retryAfterSeconds\" is allowed only if the outcome is failed or stopped.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"retryAfterSeconds\" is allowed only if the outcome is failed or stopped.");
         command.ReleaseLock = new ReleaseLock { Name = name, Token = fields.PositiveNumber("token"), Result = result };
     }
 

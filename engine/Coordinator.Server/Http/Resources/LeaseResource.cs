@@ -31,7 +31,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
+            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
                 ? new(name, LeaseId: JsonFormat.Id(result.Token), Released: true)
                 : new(name, LeaseId: JsonFormat.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonFormat.Seconds(result.TtlUs)));
         }
@@ -51,7 +51,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
     {
         long? ttlUs = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttlUs is null)
-            fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
+            fields.Reject(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
         var acquire = new AcquireLease
         {
             Name = name,
@@ -66,7 +66,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             if (Guid.TryParse(nonce, out Guid known))
                 acquire.Nonce = ByteString.CopyFrom(known.ToByteArray(bigEndian: true));
             else
-                fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+                fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         }
         return new Command { AcquireLease = acquire };
     }

@@ -11,6 +11,6 @@ internal static class MetricsResource
     private static Task ReadAsync(HttpContext context)
     {
         context.Response.ContentType = PrometheusText.ContentType;
-        return Answers.WriteBodyAsync(context, Encoding.UTF8.GetBytes(MetricsReader.ReadProcess()));
+        return Replies.WriteBodyAsync(context, Encoding.UTF8.GetBytes(MetricsReader.ReadProcess()));
     }
 }

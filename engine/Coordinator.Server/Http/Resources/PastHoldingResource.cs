@@ -41,11 +41,11 @@ internal sealed class PastHoldingResource(CheckedGateway gateway)
         long at = fields.UnixMilliseconds("at");
         (list.FromUnixMs, list.ToUnixMs) = (at + fields.UnixMilliseconds("from"), at + fields.UnixMilliseconds("to"));
         if (isBoth)
-            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } answer)
+            fields.Reject(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } response)
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(
-                answer.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(answer.Position), holding)), answer.More));
+            await Replies.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(
+                response.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(response.Position), holding)), response.More));
         }
     }
 

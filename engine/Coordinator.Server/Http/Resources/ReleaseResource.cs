@@ -19,8 +19,8 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
 {
     public const string Path = "/v1/releases";
 
-    private static readonly TimeSpan CheckMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan CheckMax = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MinCheck = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxCheck = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan CheckByDefault = TimeSpan.FromSeconds(20);
 
     public IReadOnlyList<HttpRoute> Routes =>
@@ -38,32 +38,32 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields fields = QueryString.Read(target.Query);
         string prefix = PrefixIn(fields);
-        await AnswerAsync(context, fields, ResponseJson.Default.ReleaseListJson, async () =>
+        await RespondAsync(context, fields, ResponseJson.Default.ReleaseListJson, async () =>
             new((await FlowFor(context).ListAsync(prefix, context.RequestAborted)).Select(release => ToJson(release))));
     }
 
     private async Task ReleaseAsync(HttpContext context, RequestTarget target)
     {
-        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
+        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.MaxBodyBytes);
         string prefix = PrefixIn(fields);
         string first = fields.Text("first", ResourceName.LabelProblem, ErrorCode.InvalidRequest);
         bool isUnchecked = fields.Flag("unchecked") ?? false;
-        TimeSpan patience = fields.Microseconds("checkSeconds", ErrorCode.InvalidRequest, CheckMin, CheckMax) is { } time
+        TimeSpan timeout = fields.Microseconds("checkSeconds", ErrorCode.InvalidRequest, MinCheck, MaxCheck) is { } time
             ? TimeSpan.FromMicroseconds(time)
             : CheckByDefault;
         List<ConfigOperation> changes = TransactionJson.ReadOperations(fields, "changes");
         if (changes.Find(change => change is not ({ Put.BindSession: false } or { Delete: not null })) is not null)
-            fields.Refuse(ErrorCode.InvalidRequest, "Each change must be a \"put\" or \"delete\" operation, and a \"put\" cannot be bound to a session.");
+            fields.Reject(ErrorCode.InvalidRequest, "Each change must be a \"put\" or \"delete\" operation, and a \"put\" cannot be bound to a session.");
         foreach (string key in changes.Select(KeyOf))
         {
             if (ResourceName.Problem(key) is { } problem)
-                fields.Refuse(ErrorCode.InvalidName, $"\"{key}\": {problem}");
+                fields.Reject(ErrorCode.InvalidName, $"\"{key}\": {problem}");
             else if (!key.StartsWith(prefix, StringComparison.Ordinal))
-                fields.Refuse(ErrorCode.InvalidName, $"\"{key}\" does not begin with \"{prefix}\".");
+                fields.Reject(ErrorCode.InvalidName, $"\"{key}\" does not begin with \"{prefix}\".");
         }
         if (changes.Select(KeyOf).Distinct().Count() != changes.Count)
-            fields.Refuse(ErrorCode.DuplicateKey, "\"changes\" contains the same key more than once.");
-        await AnswerAsync(context, target, fields, async () =>
+            fields.Reject(ErrorCode.DuplicateKey, "\"changes\" contains the same key more than once.");
+        await RespondAsync(context, target, fields, async () =>
         {
             GatewayReleaseStore store = new(gateway, InterfaceServices.CallerOf(context));
             List<StoredChange> stored = [];
@@ -73,7 +73,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
                 stored.Add(StoredChange.Of(KeyOf(change), present, change.Put is { } put ? StoredValue.Of(put.ContentType, put.Value.Span) : null));
             }
             StoredRelease release = await new ReleaseFlow(store, InterfaceServices.TimeOf(context))
-                .BeginAsync(prefix, stored, first.Length > 0 ? first : null, isUnchecked ? null : patience, context.RequestAborted);
+                .BeginAsync(prefix, stored, first.Length > 0 ? first : null, isUnchecked ? null : timeout, context.RequestAborted);
             return ToJson(release);
         });
     }
@@ -84,7 +84,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         string prefix = PrefixIn(fields);
         string? id = fields.Text("id");
-        await AnswerAsync(context, target, fields, async () =>
+        await RespondAsync(context, target, fields, async () =>
         {
             (StoredRelease release, IReadOnlyList<string>? kept) = await change(FlowFor(context), prefix, id);
             return ToJson(release, kept);
@@ -95,7 +95,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields fields = QueryString.Read(target.Query);
         string prefix = PrefixIn(fields);
-        await AnswerAsync(context, fields, ResponseJson.Default.InstanceListJson, async () =>
+        await RespondAsync(context, fields, ResponseJson.Default.InstanceListJson, async () =>
         {
             InstanceReports reports = await new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context))
                 .FindInstancesAsync(new FindInstances { Prefix = prefix }, context.RequestAborted);
@@ -111,29 +111,29 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         new(new GatewayReleaseStore(gateway, InterfaceServices.CallerOf(context)), InterfaceServices.TimeOf(context));
 
     /// <summary>Handles a request whose fields are in the body. The query string must be empty.</summary>
-    private static Task AnswerAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
-        QueryString.Read(target.Query).Validate() is { } refusal
-            ? Problems.WriteAsync(context, refusal)
-            : AnswerAsync(context, fields, ResponseJson.Default.ReleaseJson, ask);
+    private static Task RespondAsync(HttpContext context, RequestTarget target, RequestFields fields, Func<Task<ReleaseJson>> ask) =>
+        QueryString.Read(target.Query).Validate() is { } rejection
+            ? Problems.WriteAsync(context, rejection)
+            : RespondAsync(context, fields, ResponseJson.Default.ReleaseJson, ask);
 
-    private static async Task AnswerAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
+    private static async Task RespondAsync<T>(HttpContext context, RequestFields fields, JsonTypeInfo<T> type, Func<Task<T>> ask)
     {
-        if (fields.Validate() is { } refusal)
+        if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
-        T answer;
+        T response;
         try
         {
-            answer = await ask();
+            response = await ask();
         }
         catch (CoordinatorException e)
         {
             await Problems.WriteAsync(context, e.Code, e.Message);
             return;
         }
-        await Answers.WriteAsync(context, type, answer);
+        await Replies.WriteAsync(context, type, response);
     }
 
     private static ReleaseJson ToJson(StoredRelease release, IReadOnlyList<string>? kept = null) => new(

@@ -11,7 +11,7 @@ namespace Coordinator.Server.Http;
 internal sealed class SearchResource(CheckedGateway gateway)
 {
     /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(200);
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
@@ -34,8 +34,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
         {
             (find.AfterName, find.AfterKind, find.Limit) = (from.Name, from.Kind, limit);
             return new Query { FindHoldings = find };
-        }, answer => answer.Locks.Count, answers => new(Holdings: answers.SelectMany(
-            answer => answer.Locks, (answer, info) => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
+        }, response => response.Locks.Count, responses => new(Holdings: responses.SelectMany(
+            response => response.Locks, (response, info) => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
     }
 
     private async Task FindKeysAsync(HttpContext context, RequestTarget target)
@@ -51,9 +51,9 @@ internal sealed class SearchResource(CheckedGateway gateway)
         {
             (find.AfterKey, find.Limit) = (from.Name, limit);
             return new Query { FindKeys = find };
-        }, answer => answer.Entries.Count, answers => new(Keys: answers.SelectMany(
-            answer => answer.Entries,
-            (answer, entry) => new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
+        }, response => response.Entries.Count, responses => new(Keys: responses.SelectMany(
+            response => response.Entries,
+            (response, entry) => new ConfigEntryJson(gateway.SessionsOf(response.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
     }
 
     /// <summary>
@@ -70,9 +70,9 @@ internal sealed class SearchResource(CheckedGateway gateway)
         long seenIndex = HttpQueries.SeenIndex(context, fields);
         SearchCursor from = SearchCursor.Read(fields, gateway.Groups);
         fields.ReadGroup(gateway.Groups);
-        if (fields.Validate() is { } refusal)
+        if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
 
@@ -80,29 +80,29 @@ internal sealed class SearchResource(CheckedGateway gateway)
         // group has to be searched.
         int? only = fields.RequestedGroup ?? GroupOfName.OfPrefix(prefix, gateway.Groups);
         SearchCursor? next = only is { } one && from.Group != one ? new SearchCursor(one, default, "") : from;
-        List<QueryAnswer> answers = [];
+        List<QueryAnswer> responses = [];
         long began = Stopwatch.GetTimestamp();
         do
         {
             Query query = ask(next.Value, left);
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
-            QueryAnswer answer = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
-            if (answers.Count == 0 && only is not null)
-                Answers.SetPositionHeaders(context, answer.Position);
-            if (answer.Error != ErrorCode.Ok)
+            QueryAnswer response = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+            if (responses.Count == 0 && only is not null)
+                Replies.SetPositionHeaders(context, response.Position);
+            if (response.Error != ErrorCode.Ok)
             {
-                await Problems.WriteAsync(context, answer.Error, answer.Message, answer.LeaderHint);
+                await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
                 return;
             }
-            answers.Add(answer);
-            left -= count(answer);
-            next = answer.More ? new SearchCursor(next.Value.Group, answer.LastKind, answer.LastName)
+            responses.Add(response);
+            left -= count(response);
+            next = response.More ? new SearchCursor(next.Value.Group, response.LastKind, response.LastName)
                 : only is null && next.Value.Group + 1 < gateway.Groups ? new SearchCursor(next.Value.Group + 1, default, "")
                 : null;
         }
-        while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < Patience);
+        while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < WaitTimeout);
 
-        await Answers.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(answers) with { More = next is not null, Next = next?.ToString() });
+        await Replies.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(responses) with { More = next is not null, Next = next?.ToString() });
     }
 }
 

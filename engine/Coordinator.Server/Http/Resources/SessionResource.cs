@@ -25,13 +25,15 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         RequestFields fields = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         long? ttl = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttl is null)
-            fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
+            fields.Reject(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
         // A session belongs to one Raft group and can use only the locks and keys in that group. The namespace selects
         // the group, because all names in a namespace are in the same group.
         string place = fields.Text("namespace", text => text is "" ? null : NamespaceProblem(text!), ErrorCode.InvalidName);
         if (place.Length == 0 && gateway.Groups > 1)
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "\"namespace\" is required because this cluster has several groups. Set it to the part before the first '/' of the names that the session will use.");
+            fields.Reject(ErrorCode.InvalidRequest,
+                "\"namespace\" is required because this cluster has several groups. "
+                + "Set it to the part before the first '/' of the names that the session will use.");
         }
         else if (place.Length > 0 && NamespaceProblem(place) is null)
         {
@@ -45,7 +47,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateSession = create }, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(result.SessionId), JsonFormat.Seconds(result.TtlUs)));
         }
     }
@@ -56,26 +58,26 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         Command command = new() { SessionId = session.Id, EndSession = new EndSession() };
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is not null)
-            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
+            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
     }
 
     private async Task KeepAliveAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
     {
         if (await ReadNoFieldsAsync(context, target, session) is not { } fields)
             return;
-        KeepAliveAnswer answer = await gateway.KeepAliveAsync(
+        KeepAliveAnswer response = await gateway.KeepAliveAsync(
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
         // Keep-alives are batched, and their responses carry no log position. Report the group's current position
         // instead, which is at least as recent as the keep-alive.
-        Answers.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
-        if (answer.Error != ErrorCode.Ok)
+        Replies.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
+        if (response.Error != ErrorCode.Ok)
         {
-            await Problems.WriteAsync(context, answer.Error, ErrorText.Of(answer.Error));
+            await Problems.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
         }
         else
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
-                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(answer.TtlUs)));
+            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs)));
         }
     }
 
@@ -84,10 +86,10 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         RequestFields fields = QueryString.Read(target.Query);
         fields.RequireGroup(session.Group, "the session");
         Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
-        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } answer)
+        if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
         {
-            await Answers.WriteAsync(
-                context, ResponseJson.Default.SessionJson, SessionJson.WithHoldings(gateway.SessionsOf(answer.Position), answer.Sessions[0]));
+            await Replies.WriteAsync(
+                context, ResponseJson.Default.SessionJson, SessionJson.WithHoldings(gateway.SessionsOf(response.Position), response.Sessions[0]));
         }
     }
 
@@ -104,17 +106,17 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         limit = limit == 0 ? Limits.PageItemsMax : limit;
         List<SessionInfo> found = [];
         long began = Stopwatch.GetTimestamp();
-        QueryAnswer? answer;
+        QueryAnswer? response;
         do
         {
-            answer = await HttpQueries.ExecuteAsync(context, gateway, new Query { ListSessions = list }, fields);
-            if (answer is null)
+            response = await HttpQueries.ExecuteAsync(context, gateway, new Query { ListSessions = list }, fields);
+            if (response is null)
                 return;
-            foreach (SessionInfo session in answer.Sessions)
+            foreach (SessionInfo session in response.Sessions)
             {
                 if (found.Count == limit)
                 {
-                    answer.More = true;
+                    response.More = true;
                     break;
                 }
                 if (text.Length == 0 || IsAbout(session, text))
@@ -122,11 +124,11 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
                 list.AfterSessionId = session.SessionId;
             }
         }
-        while (answer.More && text.Length > 0 && found.Count < limit && Stopwatch.GetElapsedTime(began) < SearchResource.Patience);
-        SessionIdFormat sessions = gateway.SessionsOf(answer.Position);
-        await Answers.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
-            found.Select(session => SessionJson.Of(sessions, session)), answer.More,
-            Next: answer.More && text.Length > 0 ? sessions.Format(list.AfterSessionId) : null));
+        while (response.More && text.Length > 0 && found.Count < limit && Stopwatch.GetElapsedTime(began) < SearchResource.WaitTimeout);
+        SessionIdFormat sessions = gateway.SessionsOf(response.Position);
+        await Replies.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
+            found.Select(session => SessionJson.Of(sessions, session)), response.More,
+            Next: response.More && text.Length > 0 ? sessions.Format(list.AfterSessionId) : null));
     }
 
     private static bool IsAbout(SessionInfo session, string text) =>
@@ -142,9 +144,9 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields body = await JsonBody.ReadAsync(context, options.JsonBytesMax);
         body.RequireGroup(session.Group, "the session");
-        if ((QueryString.Read(target.Query).Validate() ?? body.Validate()) is not { } refusal)
+        if ((QueryString.Read(target.Query).Validate() ?? body.Validate()) is not { } rejection)
             return body;
-        await Problems.WriteAsync(context, refusal);
+        await Problems.WriteAsync(context, rejection);
         return null;
     }
 
@@ -162,7 +164,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return ByteString.CopyFrom(RandomNumberGenerator.GetBytes(16));
         if (Guid.TryParse(text, out Guid nonce))
             return ByteString.CopyFrom(nonce.ToByteArray(bigEndian: true));
-        fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+        fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         return ByteString.Empty;
     }
 

@@ -28,11 +28,11 @@ internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender st
         if (saved.State is not { } state)
         {
             if (group < gateway.Groups)
-                Answers.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
+                Replies.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
             await Problems.WriteAsync(context, saved.Error, saved.Message);
             return;
         }
-        Answers.SetPositionHeaders(context, new Position
+        Replies.SetPositionHeaders(context, new Position
         {
             Group = state.Group,
             Term = state.Term.Value,

@@ -18,16 +18,16 @@ internal sealed class TransactionResource(CheckedGateway gateway)
     {
         // A transaction carries configuration values, so the general request size limit applies instead of the smaller
         // limit for JSON bodies.
-        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.BodyBytesMax);
+        RequestFields fields = await JsonBody.ReadAsync(context, HttpInterfaceOptions.MaxBodyBytes);
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJson.Read(fields);
-        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { } answer)
-            await Answers.WriteAsync(context, ResponseJson.Default.TransactionResultJson, ToJson(command.Transaction, answer));
+        if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { } response)
+            await Replies.WriteAsync(context, ResponseJson.Default.TransactionResultJson, ToJson(command.Transaction, response));
     }
 
-    private TransactionResultJson ToJson(Transaction transaction, CommandAnswer answer)
+    private TransactionResultJson ToJson(Transaction transaction, CommandAnswer response)
     {
-        CommandResult result = answer.Result;
+        CommandResult result = response.Result;
         bool holds = result.Outcome == Outcome.Done;
         RepeatedField<ConfigOperation> branch = holds ? transaction.Then : transaction.Else;
         // The response to a retried transaction has only the outcome, because the server does not store the results of
@@ -37,7 +37,7 @@ internal sealed class TransactionResource(CheckedGateway gateway)
         return new(holds, result.Revision, branch.Zip(result.Operations, OperationResultJson (operation, done) => operation.OperationCase switch
         {
             ConfigOperation.OperationOneofCase.Put => new(Version: done.Version),
-            ConfigOperation.OperationOneofCase.Get => new(Entry: new(gateway.SessionsOf(answer.Position), done.Entry, WithValue: true)),
+            ConfigOperation.OperationOneofCase.Get => new(Entry: new(gateway.SessionsOf(response.Position), done.Entry, WithValue: true)),
             _ => new(Deleted: done.DeletedKeys),
         }));
     }

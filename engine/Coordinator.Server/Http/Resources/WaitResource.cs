@@ -29,12 +29,12 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
             EntryIndex = fields.PositiveNumber("entryIndex"),
         };
         if ((wait.RequestId == 0) == (wait.EntryIndex == 0))
-            fields.Refuse(ErrorCode.InvalidRequest, WhichRequest);
-        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { GetWait = wait }, fields) is { } answer)
+            fields.Reject(ErrorCode.InvalidRequest, WhichRequest);
+        if (await HttpQueries.ExecuteAsync(context, gateway, new Query { GetWait = wait }, fields) is { } response)
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id),
-                WaitsFor: answer.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
+                WaitsFor: response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
         }
     }
 
@@ -44,7 +44,7 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
         fields.RequireGroup(session.Group, "the session");
         CancelWait cancel = new();
         if (fields.Has("requestId") == fields.Has("entryIndex"))
-            fields.Refuse(ErrorCode.InvalidRequest, WhichRequest);
+            fields.Reject(ErrorCode.InvalidRequest, WhichRequest);
         else if (fields.Has("requestId"))
             cancel.RequestId = fields.PositiveNumber("requestId");
         else
@@ -54,7 +54,7 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
             bool isGranted = result.Outcome == Outcome.Granted;
-            await Answers.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id), Cancelled: result.Outcome == Outcome.Cancelled,
                 Token: isGranted ? result.Token : null, Floor: isGranted ? result.Floor : null));
         }

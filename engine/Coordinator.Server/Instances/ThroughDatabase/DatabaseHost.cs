@@ -17,8 +17,8 @@ namespace Coordinator.Server.Instances;
 /// The host of an application instance that communicates with other instances only through the database.
 /// </summary>
 /// <remarks>
-/// One instance, the primary instance (<see cref="Keeper"/>), runs the Raft peers. The other instances forward their
-/// clients' requests to it. Clients stay connected to their own instance when the primary changes.
+/// One instance, the primary instance (<see cref="PrimaryInstance"/>), runs the Raft peers. The other instances forward
+/// their clients' requests to it. Clients stay connected to their own instance when the primary changes.
 /// </remarks>
 internal sealed class DatabaseHost : SiloHost
 {
@@ -29,7 +29,7 @@ internal sealed class DatabaseHost : SiloHost
     /// How long this instance waits before it tries to become the primary again, after the Raft peers failed to run in
     /// it. Another instance may take over in the meantime.
     /// </summary>
-    private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -37,19 +37,19 @@ internal sealed class DatabaseHost : SiloHost
     /// delay lets the primary keep its role after a brief interruption of all connections, because the primary
     /// reconnects and reclaims the role immediately.
     /// </summary>
-    private static readonly TimeSpan GoneMin = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MinGone = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// How long other instances wait for the primary instance to reconnect after a database failover. They may reach
     /// the new database server much sooner, but only the primary can verify that no data was lost.
     /// </summary>
-    private static readonly TimeSpan FailedOverMin = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MinFailedOver = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The minimum time for which the Raft peers must run. If they stop sooner, the attempt counts as a failure.
     /// </summary>
-    private static readonly TimeSpan RanMin = TimeSpan.FromSeconds(5);
-    private const int FailuresMax = 3;
+    private static readonly TimeSpan MinRan = TimeSpan.FromSeconds(5);
+    private const int MaxFailures = 3;
 
     /// <summary>
     /// The minimum interval between status updates to other instances in which only the log positions have changed.
@@ -67,19 +67,19 @@ internal sealed class DatabaseHost : SiloHost
     private readonly InstanceGateway[] _gateways;
     private readonly ConcurrentDictionary<string, Asker> _askers = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _stopping = new();
-    private readonly TaskCompletionSource<Guid> _founded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<Guid> _bootstrapped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _stopped;
     private readonly Task _running;
     private volatile KeptPeers? _kept;
     private volatile InstanceLink? _link;
-    private volatile string _keeper = "";
-    private SiloFacts? _told;
-    private long _toldAt;
+    private volatile string _primary = "";
+    private SiloFacts? _reported;
+    private long _reportedAt;
 
     // These fields are used only by the main loop.
     private Guid? _formerAddress;
-    private (long Since, TimeSpan For) _refused;
+    private (long Since, TimeSpan For) _rejected;
     private int _failures;
 
     /// <summary>Starts the host.</summary>
@@ -96,14 +96,14 @@ internal sealed class DatabaseHost : SiloHost
             {
                 Received = (_, _) => { },
                 FactsReceived = FactsReceived,
-                Answer = async call => call.Reply(await AnswerAsync(call.Request, call.Abandoned)),
+                Answer = async call => call.Reply(await RespondAsync(call.Request, call.Abandoned)),
             },
             loggers.CreateLogger("Coordinator.InApplication.InstanceLink"));
         ClusterTransport transport = new()
         {
             Send = (_, _) => { },
-            IsUp = instance => instance == _keeper,
-            AskAsync = (_, request, abandoned) => _link is { } link ? link.AskAsync(request, abandoned) : AnswerAsync(request, abandoned),
+            IsUp = instance => instance == _primary,
+            AskAsync = (_, request, abandoned) => _link is { } link ? link.AskAsync(request, abandoned) : RespondAsync(request, abandoned),
             Tell = _ => { },
             ClusterKnown = _ => { },
         };
@@ -114,9 +114,9 @@ internal sealed class DatabaseHost : SiloHost
     }
 
     /// <summary>Completes with the cluster id when it is known.</summary>
-    public Task<Guid> Founded => _founded.Task;
+    public Task<Guid> Bootstrapped => _bootstrapped.Task;
 
-    public override bool IsReady => _founded.Task.IsCompletedSuccessfully && _gateways.All(gateway => gateway.IsReady);
+    public override bool IsReady => _bootstrapped.Task.IsCompletedSuccessfully && _gateways.All(gateway => gateway.IsReady);
 
     /// <summary>
     /// Faults when the host fails, and completes when the instances switch back to direct connections.
@@ -125,14 +125,14 @@ internal sealed class DatabaseHost : SiloHost
 
     protected override IReadOnlyList<GroupGateway> Gateways => _gateways;
 
-    protected override Welcome? Welcome => _founded.Task.IsCompletedSuccessfully
-        ? new Welcome { ClusterId = _founded.Task.Result.ToString(), SiloId = _name } : null;
+    protected override Welcome? Welcome => _bootstrapped.Task.IsCompletedSuccessfully
+        ? new Welcome { ClusterId = _bootstrapped.Task.Result.ToString(), SiloId = _name } : null;
 
     public override async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
         await _running;
-        _founded.TrySetCanceled();
+        _bootstrapped.TrySetCanceled();
         await Task.WhenAll(_gateways.Select(gateway => gateway.DisposeAsync().AsTask()));
         _stopping.Dispose();
     }
@@ -189,23 +189,23 @@ internal sealed class DatabaseHost : SiloHost
     /// </summary>
     private async Task TakePartAsync(MessageTable table)
     {
-        Guid? silent = null;
+        Guid? unresponsive = null;
         long? goneSince = null;
         while (!_stopping.IsCancellationRequested)
         {
             Task changed = table.Changed;
-            if (table.Keeper is not { } keeper)
+            if (table.PrimaryInstance is not { } primary)
                 return;
-            bool isOwn = keeper.Address == table.Address;
-            goneSince = keeper.Lives ? null : goneSince ?? Stopwatch.GetTimestamp();
-            bool isGone = goneSince is { } since && Stopwatch.GetElapsedTime(since) > (keeper.Timeline == table.Timeline ? GoneMin : FailedOverMin);
-            bool isFree = keeper.Address is not { } address || isGone || address == silent || address == _formerAddress;
-            bool mayKeep = Stopwatch.GetElapsedTime(_refused.Since) > _refused.For;
+            bool isOwn = primary.Address == table.Address;
+            goneSince = primary.Lives ? null : goneSince ?? Stopwatch.GetTimestamp();
+            bool isGone = goneSince is { } since && Stopwatch.GetElapsedTime(since) > (primary.Timeline == table.Timeline ? MinGone : MinFailedOver);
+            bool isFree = primary.Address is not { } address || isGone || address == unresponsive || address == _formerAddress;
+            bool mayKeep = Stopwatch.GetElapsedTime(_rejected.Since) > _rejected.For;
             if (isOwn && mayKeep)
                 await KeepAsync(table);
-            else if (!isOwn && !isFree && keeper.Lives)
-                silent = await FollowAsync(table, keeper) ? null : keeper.Address;
-            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(keeper, _name, _stopping.Token))
+            else if (!isOwn && !isFree && primary.Lives)
+                unresponsive = await FollowAsync(table, primary) ? null : primary.Address;
+            else if (!isOwn && isFree && mayKeep && await table.TakeAsync(primary, _name, _stopping.Token))
                 _formerAddress = table.Address;
             await WaitAsync(table, changed, Task.Delay(Pause));
         }
@@ -224,25 +224,25 @@ internal sealed class DatabaseHost : SiloHost
         Reach(_name);
         try
         {
-            _kept ??= await KeptPeers.StartAsync(GroupOptions(), TellOfPeers, _loggers, _stopping.Token);
+            _kept ??= await KeptPeers.StartAsync(GroupOptions(), PublishPeerFacts, _loggers, _stopping.Token);
         }
         catch (Exception e) when (ToStartupException(e, _database.ConnectionString) is { } explained)
         {
-            await RefuseAsync(table, explained.Message, explained.ExitCode == ExitCode.GroupNotStarted ? RefusedPause : FaultPause);
+            await RejectAsync(table, explained.Message, explained.ExitCode == ExitCode.GroupNotStarted ? RejectedPause : FaultPause);
             return;
         }
         KeptPeers kept = _kept;
         while (!_stopping.IsCancellationRequested)
         {
             Task changed = table.Changed;
-            if (table.Keeper?.Address != table.Address)
+            if (table.PrimaryInstance?.Address != table.Address)
                 return;
             if (kept.Ended.IsCompleted)
             {
                 await StopPeersAsync();
-                _failures = Stopwatch.GetElapsedTime(since) < RanMin ? _failures + 1 : 0;
-                if (_failures >= FailuresMax)
-                    await RefuseAsync(table, await kept.Ended, RefusedPause);
+                _failures = Stopwatch.GetElapsedTime(since) < MinRan ? _failures + 1 : 0;
+                if (_failures >= MaxFailures)
+                    await RejectAsync(table, await kept.Ended, RejectedPause);
                 return;
             }
             await WaitAsync(table, changed, kept.Ended);
@@ -250,10 +250,10 @@ internal sealed class DatabaseHost : SiloHost
     }
 
     /// <summary>Gives up the primary role, so that another instance can take it.</summary>
-    private async Task RefuseAsync(MessageTable table, string why, TimeSpan pause)
+    private async Task RejectAsync(MessageTable table, string why, TimeSpan pause)
     {
         InstanceLog.TakesNoPart(_log, why);
-        _refused = (Stopwatch.GetTimestamp(), pause);
+        _rejected = (Stopwatch.GetTimestamp(), pause);
         _formerAddress = null;
         _failures = 0;
         await table.LeaveAsync(_stopping.Token);
@@ -261,24 +261,24 @@ internal sealed class DatabaseHost : SiloHost
 
     /// <summary>Forwards requests to the given primary for as long as it has that role.</summary>
     /// <returns>False if the primary became unresponsive.</returns>
-    private async Task<bool> FollowAsync(MessageTable table, Keeper keeper)
+    private async Task<bool> FollowAsync(MessageTable table, PrimaryInstance primary)
     {
         await StopKeepingAsync();
-        InstanceLink link = new(table.Connect(keeper.Address!.Value), keeper.Name, begins: true, _context);
-        link.Tell(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
+        InstanceLink link = new(table.Connect(primary.Address!.Value), primary.Name, begins: true, _context);
+        link.Report(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
         // Record the new primary before starting the link, because the status update that the primary sends first is
         // accepted only from the recorded primary.
         _link = link;
-        Reach(keeper.Name);
+        Reach(primary.Name);
         Task running = link.RunAsync();
         while (!running.IsCompleted && !_stopping.IsCancellationRequested)
         {
             Task changed = table.Changed;
-            if (table.Keeper is not { Lives: true } now || now.Address != keeper.Address)
+            if (table.PrimaryInstance is not { Lives: true } now || now.Address != primary.Address)
                 break;
             await Task.WhenAny(running, changed, _stopped);
         }
-        bool isSilent = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted;
+        bool isUnresponsive = running.IsCompleted && !link.WasClosed && !table.Ended.IsCompleted;
         _link = null;
         Reach("");
         if (_stopping.IsCancellationRequested)
@@ -286,7 +286,7 @@ internal sealed class DatabaseHost : SiloHost
         else
             link.Abort();
         await running;
-        return !isSilent;
+        return !isUnresponsive;
     }
 
     private async Task StopKeepingAsync()
@@ -308,18 +308,18 @@ internal sealed class DatabaseHost : SiloHost
     }
 
     /// <summary>Routes this instance's requests to the given primary instance.</summary>
-    /// <param name="keeper">
+    /// <param name="primary">
     /// The primary's name, or an empty string to make requests wait until there is a primary.
     /// </param>
-    private void Reach(string keeper)
+    private void Reach(string primary)
     {
-        string before = _keeper;
-        _keeper = keeper;
+        string before = _primary;
+        _primary = primary;
         foreach ((OtherSilos others, InstanceGateway gateway) in _others.Zip(_gateways))
         {
-            if (before != keeper)
+            if (before != primary)
                 others.Forget(before);
-            others.List(keeper.Length > 0 ? [new ClusterMember(keeper, "")] : []);
+            others.List(primary.Length > 0 ? [new ClusterMember(primary, "")] : []);
             gateway.LeadershipChanged();
         }
     }
@@ -333,8 +333,8 @@ internal sealed class DatabaseHost : SiloHost
         lock (_askers)
         {
             _askers[id] = asker;
-            if (_told is { } facts && _kept is not null)
-                link.Tell(facts);
+            if (_reported is { } facts && _kept is not null)
+                link.Report(facts);
         }
         asker.Running = Task.Run(async () =>
         {
@@ -343,16 +343,16 @@ internal sealed class DatabaseHost : SiloHost
         });
     }
 
-    private void TellOfPeers(SiloFacts facts)
+    private void PublishPeerFacts(SiloFacts facts)
     {
         FactsReceived(_name, facts);
         lock (_askers)
         {
-            if (_told is { } told && Essence(told).Equals(Essence(facts)) && Stopwatch.GetElapsedTime(_toldAt) < NumbersInterval)
+            if (_reported is { } reported && Essence(reported).Equals(Essence(facts)) && Stopwatch.GetElapsedTime(_reportedAt) < NumbersInterval)
                 return;
-            (_told, _toldAt) = (facts, Stopwatch.GetTimestamp());
+            (_reported, _reportedAt) = (facts, Stopwatch.GetTimestamp());
             foreach (Asker asker in _askers.Values)
-                asker.Link.Tell(facts);
+                asker.Link.Report(facts);
         }
     }
 
@@ -375,20 +375,20 @@ internal sealed class DatabaseHost : SiloHost
             asker.Level = new SiloLevel(facts.Silo, facts.SupportedLevel);
             return;
         }
-        if (instance != _keeper)
+        if (instance != _primary)
             return;
-        ILookup<int, GroupFact> told = facts.Groups.ToLookup(fact => fact.Group);
+        ILookup<int, GroupFact> reported = facts.Groups.ToLookup(fact => fact.Group);
         for (int group = 0; group < _others.Length; group++)
         {
-            bool isNamed = !facts.Partial || told.Contains(group) || facts.Emptied.Contains(group);
-            _others[group].Update(instance, facts, isNamed ? [.. told[group]] : null);
+            bool isNamed = !facts.Partial || reported.Contains(group) || facts.Emptied.Contains(group);
+            _others[group].Update(instance, facts, isNamed ? [.. reported[group]] : null);
             _gateways[group].LeadershipChanged();
         }
-        if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_founded.TrySetResult(id) && _founded.Task.Result != id)
+        if (facts.ClusterId.Length == 16 && new Guid(facts.ClusterId.Span) is var id && !_bootstrapped.TrySetResult(id) && _bootstrapped.Task.Result != id)
             _failed.TrySetException(new StartupException(ExitCode.GroupNotStarted, $"The instances now belong to a different cluster, {id}."));
     }
 
-    private Task<ForwardedAnswer> AnswerAsync(ForwardedRequest request, CancellationToken abandoned) => _kept is { } kept
+    private Task<ForwardedAnswer> RespondAsync(ForwardedRequest request, CancellationToken abandoned) => _kept is { } kept
         ? kept.Groups.AnswerAsync(request, abandoned)
         : Task.FromResult(ForwardedAnswers.Failed(ErrorCode.NoQuorum, "This instance is not the primary instance. The request was not executed."));
 
@@ -399,7 +399,7 @@ internal sealed class DatabaseHost : SiloHost
         Groups = _options.Groups,
         Peers = _options.Peers,
         Replica = _options.Replica,
-        Witness = _options.Witness,
+        Witness = _options.DurabilityMarker,
         OtherLevels = () => [.. _askers.Values.Select(asker => asker.Level).OfType<SiloLevel>()],
     };
 

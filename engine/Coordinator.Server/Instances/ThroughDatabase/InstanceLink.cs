@@ -31,7 +31,7 @@ internal sealed class InstanceLink
 
     private readonly MessageSocket _socket;
     private readonly LinkConnection _connection;
-    private readonly Lock _telling = new();
+    private readonly Lock _reporting = new();
 
     /// <summary>Creates the link.</summary>
     /// <param name="other">The other instance's name.</param>
@@ -72,16 +72,16 @@ internal sealed class InstanceLink
         await _connection.FinishAsync();
     }
 
-    public void Tell(SiloFacts facts)
+    public void Report(SiloFacts facts)
     {
-        lock (_telling)
-            _connection.Tell(facts);
+        lock (_reporting)
+            _connection.Report(facts);
     }
 
     public async Task<ForwardedAnswer> AskAsync(ForwardedRequest request, CancellationToken abandoned)
     {
-        await foreach (ForwardedAnswer answer in _connection.Forwards.AskAsync(request, abandoned))
-            return answer;
+        await foreach (ForwardedAnswer response in _connection.Forwards.AskAsync(request, abandoned))
+            return response;
         return ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, $"Instance {Other} ended the request without a response.");
     }
 

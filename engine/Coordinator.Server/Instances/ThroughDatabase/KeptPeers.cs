@@ -12,17 +12,17 @@ namespace Coordinator.Server.Instances;
 internal sealed class KeptPeers : IAsyncDisposable
 {
     private readonly SiloStatusPublisher _publisher;
-    private readonly Action<SiloFacts> _tell;
+    private readonly Action<SiloFacts> _report;
     private readonly TaskCompletionSource<string> _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    private readonly WitnessTable _witnesses;
+    private readonly DurabilityMarkerTable _durabilityMarkers;
 
-    private KeptPeers(SiloGroups groups, WitnessTable witnesses, Action<SiloFacts> tell)
+    private KeptPeers(SiloGroups groups, DurabilityMarkerTable durabilityMarkers, Action<SiloFacts> report)
     {
         Groups = groups;
-        _witnesses = witnesses;
-        _tell = tell;
-        _publisher = new SiloStatusPublisher(groups, Tell, TimeProvider.System);
+        _durabilityMarkers = durabilityMarkers;
+        _report = report;
+        _publisher = new SiloStatusPublisher(groups, Report, TimeProvider.System);
         groups.Hosted.OnGroupChanged = _publisher.GroupChanged;
         foreach (SiloGroup group in groups.Groups)
             _publisher.GroupChanged(group.Group);
@@ -38,12 +38,13 @@ internal sealed class KeptPeers : IAsyncDisposable
     public Task<string> Ended => _ended.Task;
 
     /// <summary>Starts the peers.</summary>
-    /// <param name="tell">Receives the status of the peers whenever it changes. It must not block.</param>
+    /// <param name="report">Receives the status of the peers whenever it changes. It must not block.</param>
     /// <exception cref="GroupStartException">The peers cannot run in this instance.</exception>
-    public static async Task<KeptPeers> StartAsync(SiloGroupOptions options, Action<SiloFacts> tell, ILoggerFactory loggers, CancellationToken cancellationToken)
+    public static async Task<KeptPeers> StartAsync(
+        SiloGroupOptions options, Action<SiloFacts> report, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         ILogger log = loggers.CreateLogger("Coordinator.InApplication.KeptPeers");
-        WitnessTable witnesses = new(options.Database, isOfItsOwnServer: true, TimeProvider.System, log);
+        DurabilityMarkerTable durabilityMarkers = new(options.Database, isOnSameServer: true, TimeProvider.System, log);
         string? folder = options.Witness.Folder;
         // Let a peer recover automatically if its database has lost data, as it does when instances connect directly.
         SiloGroupOptions renewing = options with
@@ -51,16 +52,16 @@ internal sealed class KeptPeers : IAsyncDisposable
             Witness = options.Witness with
             {
                 Renews = true,
-                Rows = (key, storageId) => new RenewableWitness(witnesses, key, storageId, folder, log),
+                Rows = (key, storageId) => new RenewableDurabilityMarker(durabilityMarkers, key, storageId, folder, log),
             },
         };
         try
         {
-            return new KeptPeers(await SiloGroups.StartAsync(renewing, TimeProvider.System, loggers, cancellationToken), witnesses, tell);
+            return new KeptPeers(await SiloGroups.StartAsync(renewing, TimeProvider.System, loggers, cancellationToken), durabilityMarkers, report);
         }
         catch
         {
-            await witnesses.DisposeAsync();
+            await durabilityMarkers.DisposeAsync();
             throw;
         }
     }
@@ -69,13 +70,14 @@ internal sealed class KeptPeers : IAsyncDisposable
     {
         await Groups.DisposeAsync();
         await _publisher.DisposeAsync();
-        await _witnesses.DisposeAsync();
+        await _durabilityMarkers.DisposeAsync();
     }
 
-    private void Tell(SiloFacts facts)
+    private void Report(SiloFacts facts)
     {
-        _tell(facts);
-        if (Groups.Groups.SelectMany(group => group.Peers).FirstOrDefault(peer => peer.Status.Service == ServiceState.Stopped || peer.IsToBeRenewed) is { } ended)
+        _report(facts);
+        if (Groups.Groups.SelectMany(group => group.Peers)
+            .FirstOrDefault(peer => peer.Status.Service == ServiceState.Stopped || peer.IsToBeRenewed) is { } ended)
             _ended.TrySetResult(ended.Status.Detail ?? "The peer has stopped.");
     }
 }

@@ -17,7 +17,7 @@ namespace Coordinator.Server.Instances;
 /// </remarks>
 internal sealed class MessageTable : IAsyncDisposable
 {
-    private const int BatchMax = 256;
+    private const int MaxBatch = 256;
     private const string ChannelOf = "coordinator_";
 
     /// <summary>
@@ -29,7 +29,7 @@ internal sealed class MessageTable : IAsyncDisposable
     /// <summary>
     /// The shortest polling interval. It is used when messages arrive but their PostgreSQL notifications do not.
     /// </summary>
-    private static readonly TimeSpan DeafInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan FallbackPollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly NpgsqlDataSource _source;
     private readonly NpgsqlConnection _reader;
@@ -40,9 +40,9 @@ internal sealed class MessageTable : IAsyncDisposable
     private readonly ConcurrentDictionary<Guid, MessageSocket> _open = new();
     private readonly CancellationTokenSource _ending = new();
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile Keeper? _keeper;
+    private volatile PrimaryInstance? _primary;
     private bool _isNotified;
-    private bool _isKeeperNotified;
+    private bool _isPrimaryNotified;
 
     private MessageTable(NpgsqlDataSource source, NpgsqlConnection reader, NpgsqlConnection writer, Action<MessageSocket> accept)
     {
@@ -58,9 +58,9 @@ internal sealed class MessageTable : IAsyncDisposable
     public long Timeline { get; private set; }
 
     /// <summary>The primary instance's row as it was last read, or null if instances connect directly.</summary>
-    public Keeper? Keeper => _keeper;
+    public PrimaryInstance? PrimaryInstance => _primary;
 
-    /// <summary>Completes at the next change of <see cref="Keeper"/>.</summary>
+    /// <summary>Completes at the next change of <see cref="PrimaryInstance"/>.</summary>
     public Task Changed => _changed.Task;
 
     /// <summary>
@@ -119,14 +119,14 @@ internal sealed class MessageTable : IAsyncDisposable
     /// Makes this instance the primary, unless another instance has become the primary since <paramref name="seen"/>
     /// was read.
     /// </summary>
-    public Task<bool> TakeAsync(Keeper seen, string name, CancellationToken cancellationToken) =>
-        WriteAsync(() => Keeper.TakeAsync(_writer, seen, Address, name, _reader.ProcessID, Timeline, cancellationToken), cancellationToken);
+    public Task<bool> TakeAsync(PrimaryInstance seen, string name, CancellationToken cancellationToken) =>
+        WriteAsync(() => PrimaryInstance.TakeAsync(_writer, seen, Address, name, _reader.ProcessID, Timeline, cancellationToken), cancellationToken);
 
-    /// <inheritdoc cref="Keeper.LeaveAsync"/>
+    /// <inheritdoc cref="PrimaryInstance.LeaveAsync"/>
     public Task LeaveAsync(CancellationToken cancellationToken) => WriteAsync(
         async () =>
         {
-            await Keeper.LeaveAsync(_writer, Address, cancellationToken);
+            await PrimaryInstance.LeaveAsync(_writer, Address, cancellationToken);
             return true;
         },
         cancellationToken);
@@ -151,22 +151,22 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task BeginAsync(CancellationToken cancellationToken)
     {
-        _reader.Notification += (_, told) =>
+        _reader.Notification += (_, reported) =>
         {
-            _isNotified |= told.Channel != Keeper.Channel;
-            _isKeeperNotified |= told.Channel == Keeper.Channel;
+            _isNotified |= reported.Channel != PrimaryInstance.Channel;
+            _isPrimaryNotified |= reported.Channel == PrimaryInstance.Channel;
         };
         // Subscribe to notifications, and delete messages that are older than a minute. Such messages were addressed to
         // an instance that has exited.
         await using NpgsqlCommand listen = new(
             $"""
-            LISTEN "{ChannelOf}{Address:N}"; LISTEN {Keeper.Channel};
+            LISTEN "{ChannelOf}{Address:N}"; LISTEN {PrimaryInstance.Channel};
             DELETE FROM instance_message WHERE sent_at < clock_timestamp() - interval '1 minute'
             """,
             _reader);
         await listen.ExecuteNonQueryAsync(cancellationToken);
         Timeline = (await ServerHistory.ReadMomentAsync(_reader)).Timeline;
-        _keeper = await Keeper.ReadAsync(_reader, cancellationToken);
+        _primary = await PrimaryInstance.ReadAsync(_reader, cancellationToken);
         Ended = RunAsync();
     }
 
@@ -198,24 +198,26 @@ internal sealed class MessageTable : IAsyncDisposable
             _reader);
         take.Parameters.Add(new NpgsqlParameter { Value = Address });
         await take.PrepareAsync(_ending.Token);
-        long keeperReadAt = Stopwatch.GetTimestamp(), takenAt = keeperReadAt;
-        bool isDeaf = false;
+        long primaryReadAt = Stopwatch.GetTimestamp(), takenAt = primaryReadAt;
+        bool missesNotifications = false;
         while (true)
         {
             bool wasNotified = _isNotified;
             _isNotified = false;
             if (await TakeAsync(take) > 0)
-                (isDeaf, takenAt) = (!wasNotified, Stopwatch.GetTimestamp());
-            if (_isKeeperNotified || Stopwatch.GetElapsedTime(keeperReadAt) >= LookInterval)
+                (missesNotifications, takenAt) = (!wasNotified, Stopwatch.GetTimestamp());
+            if (_isPrimaryNotified || Stopwatch.GetElapsedTime(primaryReadAt) >= LookInterval)
             {
-                _isKeeperNotified = false;
-                Tell(await Keeper.ReadAsync(_reader, _ending.Token));
-                keeperReadAt = Stopwatch.GetTimestamp();
+                _isPrimaryNotified = false;
+                Report(await PrimaryInstance.ReadAsync(_reader, _ending.Token));
+                primaryReadAt = Stopwatch.GetTimestamp();
             }
             // If notifications are not arriving, poll quickly at first, and back off as the time since the last message
             // grows.
-            TimeSpan pause = isDeaf ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, DeafInterval.Ticks, LookInterval.Ticks)) : LookInterval;
-            if (!_isNotified && !_isKeeperNotified)
+            TimeSpan pause = missesNotifications
+                ? TimeSpan.FromTicks(Math.Clamp(Stopwatch.GetElapsedTime(takenAt).Ticks / 4, FallbackPollInterval.Ticks, LookInterval.Ticks))
+                : LookInterval;
+            if (!_isNotified && !_isPrimaryNotified)
                 await _reader.WaitAsync(pause, _ending.Token);
         }
     }
@@ -249,11 +251,11 @@ internal sealed class MessageTable : IAsyncDisposable
         socket.Receive(message);
     }
 
-    private void Tell(Keeper? keeper)
+    private void Report(PrimaryInstance? primary)
     {
-        if (Equals(_keeper, keeper))
+        if (Equals(_primary, primary))
             return;
-        _keeper = keeper;
+        _primary = primary;
         Interlocked.Exchange(ref _changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
     }
 
@@ -283,7 +285,7 @@ internal sealed class MessageTable : IAsyncDisposable
         List<Outgoing> batch = [];
         while (await _outgoing.Reader.WaitToReadAsync(_ending.Token))
         {
-            while (batch.Count < BatchMax && _outgoing.Reader.TryRead(out Outgoing? next))
+            while (batch.Count < MaxBatch && _outgoing.Reader.TryRead(out Outgoing? next))
                 batch.Add(next);
             recipients.TypedValue = [.. batch.Select(one => one.From.Other)];
             conversations.TypedValue = [.. batch.Select(one => one.From.Conversation)];

@@ -12,7 +12,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
 {
     // Responses up to this size are sent even if the send queue is full. This is safe because the number of pending
     // requests is limited.
-    private const int SmallBytesMax = 4096;
+    private const int MaxSmallBytes = 4096;
 
     private readonly ConcurrentDictionary<long, (CancellationTokenSource Abandoned, Task Work)> _open = new();
     private readonly ForwardLimits _limits = new(context.Options);
@@ -40,7 +40,7 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
             _limits.Leave(waits);
             return $"Two pending requests have the same correlation id {id}.";
         }
-        ForwardedCall call = new(silo, request, answer => Reply(id, answer), abandoned.Token);
+        ForwardedCall call = new(silo, request, response => Reply(id, response), abandoned.Token);
         _ = Task.Run(() => WorkAsync(id, call, waits, work));
         return null;
     }
@@ -91,21 +91,23 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
     /// retry. Large responses therefore cannot delay small ones, such as lock grants and keep-alives. They also cannot
     /// break the link, which carries Raft messages too.
     /// </remarks>
-    private void Reply(long id, ForwardedAnswer answer)
+    private void Reply(long id, ForwardedAnswer response)
     {
-        int bytes = answer.CalculateSize();
+        int bytes = response.CalculateSize();
         if (bytes > context.Options.FrameBytesMax / 2)
         {
             // The response is too large for the link, so a retry would not help. A query is reported as too large. Any
             // other request may have been applied, so its outcome is reported as unknown.
-            answer = ForwardedAnswers.Failed(
-                answer.Query is null ? ErrorCode.OutcomeUnknown : ErrorCode.AnswerTooLarge, "The response is too large to return over the link between the servers.");
+            response = ForwardedAnswers.Failed(
+                response.Query is null
+                    ? ErrorCode.OutcomeUnknown
+                    : ErrorCode.AnswerTooLarge, "The response is too large to return over the link between the servers.");
             bytes = 0;
         }
-        LinkFrame frame = new() { CorrelationId = id, Answer = answer };
+        LinkFrame frame = new() { CorrelationId = id, Answer = response };
         if (outbox.TryForward(frame))
             return;
-        if (bytes > SmallBytesMax)
+        if (bytes > MaxSmallBytes)
             frame.Answer = ForwardedAnswers.Failed(ErrorCode.OutcomeUnknown, "The response was dropped because the send queue between the servers is full.");
         outbox.Send(frame);
     }

@@ -22,7 +22,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
     public async IAsyncEnumerable<ForwardedAnswer> AskAsync(
         ForwardedRequest request, [EnumeratorCancellation] CancellationToken abandoned)
     {
-        Channel<ForwardedAnswer> answers = Channel.CreateBounded<ForwardedAnswer>(options.UnreadAnswersMax + 1);
+        Channel<ForwardedAnswer> responses = Channel.CreateBounded<ForwardedAnswer>(options.UnreadAnswersMax + 1);
         bool waits = ForwardLimits.Waits(request);
         if (!_limits.TryEnter(waits))
         {
@@ -32,7 +32,7 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
         long id = 0;
         try
         {
-            if (!TryOpen(answers, out id))
+            if (!TryOpen(responses, out id))
             {
                 yield return NotReached(silo);
                 yield break;
@@ -43,8 +43,8 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
                 yield return NotSent();
                 yield break;
             }
-            await foreach (ForwardedAnswer answer in answers.Reader.ReadAllAsync(abandoned))
-                yield return answer;
+            await foreach (ForwardedAnswer response in responses.Reader.ReadAllAsync(abandoned))
+                yield return response;
         }
         finally
         {
@@ -55,23 +55,23 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
     }
 
     /// <summary>Delivers a received response. A response to a request that is no longer pending is dropped.</summary>
-    public void AnswerReceived(long id, ForwardedAnswer answer)
+    public void ResponseReceived(long id, ForwardedAnswer response)
     {
-        Channel<ForwardedAnswer>? answers;
+        Channel<ForwardedAnswer>? responses;
         lock (_lock)
         {
-            if (!_open.TryGetValue(id, out answers))
+            if (!_open.TryGetValue(id, out responses))
                 return;
         }
-        bool overflows = answers.Reader.Count >= options.UnreadAnswersMax;
-        answers.Writer.TryWrite(overflows
+        bool overflows = responses.Reader.Count >= options.UnreadAnswersMax;
+        responses.Writer.TryWrite(overflows
             ? ForwardedAnswers.Failed(ErrorCode.Overloaded, "The caller is not reading the responses fast enough.")
-            : answer);
-        if (!overflows && !answer.Last)
+            : response);
+        if (!overflows && !response.Last)
             return;
         if (Close(id) && overflows)
             outbox.Send(new LinkFrame { CorrelationId = id, Abandon = new Abandon() });
-        answers.Writer.TryComplete();
+        responses.Writer.TryComplete();
     }
 
     public void FailAll()
@@ -83,11 +83,11 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
             open = [.. _open.Values];
             _open.Clear();
         }
-        foreach (Channel<ForwardedAnswer> answers in open)
+        foreach (Channel<ForwardedAnswer> responses in open)
         {
-            answers.Writer.TryWrite(ForwardedAnswers.Failed(
+            responses.Writer.TryWrite(ForwardedAnswers.Failed(
                 ErrorCode.OutcomeUnknown, $"The link to server {silo} was lost before the response arrived."));
-            answers.Writer.TryComplete();
+            responses.Writer.TryComplete();
         }
     }
 
@@ -96,12 +96,12 @@ internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, s
 
     /// <summary>Registers a pending request.</summary>
     /// <returns>False if the link is lost.</returns>
-    private bool TryOpen(Channel<ForwardedAnswer> answers, out long id)
+    private bool TryOpen(Channel<ForwardedAnswer> responses, out long id)
     {
         lock (_lock)
         {
             id = ++_lastId;
-            return !_lost && _open.TryAdd(id, answers);
+            return !_lost && _open.TryAdd(id, responses);
         }
     }
 

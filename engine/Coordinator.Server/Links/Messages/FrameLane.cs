@@ -42,7 +42,7 @@ internal sealed class FrameLane
         while (_waiting.TryPeek(out (LinkFrame Frame, int Bytes) next))
         {
             Span<byte> left = room[written..];
-            int count = next.Bytes > LinkLimits.SmallFrameBytesMax
+            int count = next.Bytes > LinkLimits.MaxSmallFrameBytes
                 ? WritePiece(next.Frame, left)
                 : WriteFrame(next.Frame, next.Bytes, left);
             if (count == 0)
@@ -77,7 +77,7 @@ internal sealed class FrameLane
         int fits = Math.Min(room, LinkLimits.BulkShareBytes) - LinkLimits.PieceOverheadBytes;
         if (fits >= remaining)
             return (int)remaining;
-        return room < LinkLimits.PieceRoomMin ? 0 : fits;
+        return room < LinkLimits.MinPieceRoom ? 0 : fits;
     }
 
     private int WritePiece(LinkFrame bulky, Span<byte> room)

@@ -33,7 +33,7 @@ internal sealed class LinkLanes
     {
         if (frame.Envelope is { Message: { } message } && message.Type == (int)Raft.MessageType.App)
             _appends.Add(frame, bytes);
-        else if (bytes > LinkLimits.SmallFrameBytesMax)
+        else if (bytes > LinkLimits.MaxSmallFrameBytes)
             _bulky.Add(frame, bytes);
         else
             _small.Enqueue((frame, bytes));

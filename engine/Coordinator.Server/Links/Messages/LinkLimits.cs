@@ -14,19 +14,19 @@ internal static class LinkLimits
     public const int ChallengeBytes = 32;
 
     /// <summary>The maximum size of a message from a caller that has not authenticated yet.</summary>
-    public const int HandshakeMessageBytesMax = 4096;
+    public const int MaxHandshakeMessageBytes = 4096;
 
     /// <summary>The space for frames in one message, excluding its HMAC.</summary>
-    public const int MessageFramesBytesMax = Limits.MessageBytesMax - LinkHmac.Bytes;
+    public const int MaxMessageFramesBytes = Limits.MessageBytesMax - LinkHmac.Bytes;
 
     /// <summary>
     /// The number of bytes in each message, including headers, that are reserved for Raft appends, large requests and
     /// snapshots.
     /// </summary>
-    public const int BulkShareBytes = MessageFramesBytesMax / 2;
+    public const int BulkShareBytes = MaxMessageFramesBytes / 2;
 
     /// <summary>The maximum size of a frame that is sent whole. A larger frame is split into fragments.</summary>
-    public const int SmallFrameBytesMax = BulkShareBytes - FrameLimits.HeaderBytes;
+    public const int MaxSmallFrameBytes = BulkShareBytes - FrameLimits.HeaderBytes;
 
     /// <summary>The bytes that a fragment needs for its header, tags, id and lengths.</summary>
     public const int PieceOverheadBytes = FrameLimits.HeaderBytes + 32;
@@ -35,5 +35,5 @@ internal static class LinkLimits
     /// The minimum free space in a message that is filled with a fragment. Less space stays empty, because such a small
     /// fragment is not worth its overhead.
     /// </summary>
-    public const int PieceRoomMin = 4096;
+    public const int MinPieceRoom = 4096;
 }

@@ -19,7 +19,7 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
     private readonly byte[] _incoming = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
     /// <summary>The buffer for the frames of the next message.</summary>
-    public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MessageFramesBytesMax);
+    public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MaxMessageFramesBytes);
 
     /// <summary>Sends the next message.</summary>
     /// <param name="count">The number of bytes in <see cref="OutgoingFrames"/>.</param>

@@ -13,9 +13,9 @@ namespace Coordinator.Server.Links;
 /// </remarks>
 internal sealed class SiloFactsUpdates
 {
-    private const int PieceBytesMax = LinkLimits.SmallFrameBytesMax / 2;
+    private const int MaxPieceBytes = LinkLimits.MaxSmallFrameBytes / 2;
 
-    private SiloFacts? _told;
+    private SiloFacts? _reported;
 
     /// <summary>Returns the updates that describe the changes since the previous call.</summary>
     /// <param name="facts">
@@ -24,14 +24,14 @@ internal sealed class SiloFactsUpdates
     /// </param>
     public IReadOnlyList<SiloFacts> Next(SiloFacts facts)
     {
-        SiloFacts? before = _told;
-        _told = facts;
+        SiloFacts? before = _reported;
+        _reported = facts;
         List<SiloFacts> pieces = [new SiloFacts { Partial = before is not null }];
         int bytes = 0;
         foreach (GroupFact[] group in Changed(before, facts))
         {
             int more = group.Sum(fact => fact.CalculateSize());
-            if (bytes > 0 && bytes + more > PieceBytesMax)
+            if (bytes > 0 && bytes + more > MaxPieceBytes)
             {
                 pieces.Add(new SiloFacts { Partial = true });
                 bytes = 0;

@@ -9,7 +9,7 @@ namespace Coordinator.Server.Links;
 /// Reassembles a snapshot from its chunks. It holds at most one snapshot, enforces the size limit, and returns the
 /// snapshot only when it is complete.
 /// </summary>
-internal sealed class SnapshotAssembler(int bytesMax)
+internal sealed class SnapshotAssembler(int maxBytes)
 {
     private Envelope? _envelope;
     private byte[] _data = [];
@@ -23,9 +23,9 @@ internal sealed class SnapshotAssembler(int bytesMax)
     {
         _envelope = null;
         _data = [];
-        if (begin.Bytes < 0 || begin.Bytes > bytesMax)
+        if (begin.Bytes < 0 || begin.Bytes > maxBytes)
         {
-            problem = $"The announced snapshot has {begin.Bytes} bytes, but the limit is {bytesMax}.";
+            problem = $"The announced snapshot has {begin.Bytes} bytes, but the limit is {maxBytes}.";
             return null;
         }
         if (begin.Envelope is null || EnvelopeCodec.FromWire(begin.Envelope, out problem) is not { } envelope)

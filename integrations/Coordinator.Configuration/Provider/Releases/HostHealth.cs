@@ -13,7 +13,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
     /// </summary>
     private const string ClusterChecks = "coordinator-";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     private readonly IHostApplicationLifetime? _lifetime = host.Services.GetService(typeof(IHostApplicationLifetime)) as IHostApplicationLifetime;
 
@@ -57,7 +57,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         if (_checks.Value is not { } checks)
             return new Dictionary<string, string>();
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         try
         {
             HealthReport report = await checks
@@ -67,7 +67,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         }
         catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
         {
-            return new Dictionary<string, string> { ["health checks"] = $"The health checks did not complete within {Patience.TotalSeconds} s." };
+            return new Dictionary<string, string> { ["health checks"] = $"The health checks did not complete within {WaitTimeout.TotalSeconds} s." };
         }
     }
 

@@ -17,13 +17,13 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
     private static readonly TimeSpan First = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan OnTrial = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan WhereNobodyListens = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan UnsupportedRetryDelay = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// The retry delay after an error that an operator can fix, such as a missing permission. It is short because the
     /// operator may start a rollout right after the fix.
     /// </summary>
-    private static readonly TimeSpan WhereNotYetHeard = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RejectedRetryDelay = TimeSpan.FromSeconds(10);
 
     private readonly SemaphoreSlim _changed = new(0);
     private readonly SemaphoreSlim _turn = new(1);
@@ -106,22 +106,22 @@ internal sealed class InstanceReporter(CoordinatorConfiguration configuration, F
             TimeSpan next = report.Releases.Any(release => release.OnTrial) ? OnTrial : _next;
             report.NextMs = (int)next.TotalMilliseconds;
             report.Ended = isLast;
-            InstanceReports answer = await configuration
+            InstanceReports response = await configuration
                 .AskAboutInstancesAsync(report.Prefix, new ClusterRequest { ReportInstance = report }, stopping).ConfigureAwait(false);
             _isHeard = true;
             _heard.TrySetResult();
-            _next = TimeSpan.FromMilliseconds(Math.Max(answer.NextMs, 1000));
+            _next = TimeSpan.FromMilliseconds(Math.Max(response.NextMs, 1000));
             return next < _next ? next : _next;
         }
         catch (CoordinatorException e) when (e.Code is ErrorCode.MemberNotUpgraded or ErrorCode.PermissionDenied or ErrorCode.Unauthenticated)
         {
             _isHeard = false;
-            return WhereNotYetHeard;
+            return RejectedRetryDelay;
         }
         catch (CoordinatorException e) when (e.Code is ErrorCode.SpansGroups or ErrorCode.InvalidRequest or ErrorCode.PeerChangeRefused)
         {
             _isHeard = false;
-            return WhereNobodyListens;
+            return UnsupportedRetryDelay;
         }
         // Catch every exception, because reporting must never affect the application.
         catch (Exception)

@@ -18,7 +18,7 @@ namespace Coordinator.Configuration.Provider;
 /// </remarks>
 internal sealed class ReleaseFollower
 {
-    private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// How long this instance must stay healthy with a rollout's settings before it reports the rollout as successful.
@@ -26,15 +26,15 @@ internal sealed class ReleaseFollower
     private static readonly TimeSpan Trial = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a health check must keep failing before the rollout is rejected.</summary>
-    private static readonly TimeSpan UnhealthyMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxUnhealthy = TimeSpan.FromSeconds(3);
 
     /// <summary>The time that an application has after startup to become healthy.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LaterLookInterval = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan FarewellMax = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan FirstReportMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FinalReportTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxFirstReport = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private readonly CoordinatorConfiguration _configuration;
@@ -115,7 +115,8 @@ internal sealed class ReleaseFollower
     /// <param name="former">
     /// The rollouts from the local cache file, which are used if the cluster is unavailable.
     /// </param>
-    public async Task StartAsync(CoordinatorConfiguration starting, ConfigSnapshot former, ReadConsistency consistency, TimeSpan patience, CancellationToken stopping)
+    public async Task StartAsync(CoordinatorConfiguration starting,
+        ConfigSnapshot former, ReadConsistency consistency, TimeSpan timeout, CancellationToken stopping)
     {
         // An instance without labels is not targeted by any rollout. It needs the rollouts only to keep them current in
         // the local cache file, which instances with labels may share.
@@ -125,7 +126,7 @@ internal sealed class ReleaseFollower
             return;
         }
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(patience > LookInterval ? patience : LookInterval);
+        limit.CancelAfter(timeout > LookInterval ? timeout : LookInterval);
         try
         {
             Start((await ReadAsync(starting, consistency, limit.Token).ConfigureAwait(false)).Snapshot);
@@ -174,7 +175,7 @@ internal sealed class ReleaseFollower
         if (TakenNow() is not { Count: > 0 } started)
             return;
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
-        Task.Run(() => CheckAsync(started)).Wait(CheckPatience);
+        Task.Run(() => CheckAsync(started)).Wait(CheckTimeout);
         // Report to the cluster now, because the host may never be started and the process can exit at any time.
         _reporter.Changed(isWaitedFor: true);
     }
@@ -186,7 +187,7 @@ internal sealed class ReleaseFollower
     public void WaitUntilKnown()
     {
         if (TakenNow().Count > 0)
-            _reporter.WhenHeard.Wait(FirstReportMax);
+            _reporter.WhenHeard.Wait(MaxFirstReport);
     }
 
     public async Task RunAsync(CancellationToken stopping)
@@ -218,11 +219,11 @@ internal sealed class ReleaseFollower
                 return;
         }
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(CheckPatience);
+        limit.CancelAfter(CheckTimeout);
         try
         {
             (ConfigSnapshot snapshot, _) = await ReadAsync(_configuration, ReadConsistency.Linearizable, limit.Token).ConfigureAwait(false);
-            if (_settings.IsOfAnother(snapshot))
+            if (_settings.IsFromOtherCluster(snapshot))
                 return;
             lock (_gate)
                 _known.CatchUp(snapshot);
@@ -260,7 +261,7 @@ internal sealed class ReleaseFollower
     {
         if (Array.Exists(Applications, one => one.Host is { HasBegun: true, HasStarted: false, IsStopping: false }))
             TakenNow().ForEach(taken => taken.Problem = "The instance failed to start with these settings.");
-        SayFarewell();
+        SendFinalReport();
     }
 
     /// <inheritdoc cref="TakenReleases.RemoveEnded"/>
@@ -273,15 +274,15 @@ internal sealed class ReleaseFollower
         return isChanged;
     }
 
-    private void SayFarewell()
+    private void SendFinalReport()
     {
         bool hasProblem;
         lock (_gate)
             hasProblem = _taken.All.Any(taken => taken.Problem is not null);
         if (!hasProblem && !_reporter.IsHeard)
             return;
-        using CancellationTokenSource limit = new(FarewellMax);
-        Task.Run(() => _reporter.ReportAsync(isLast: true, limit.Token)).Wait(FarewellMax);
+        using CancellationTokenSource limit = new(FinalReportTimeout);
+        Task.Run(() => _reporter.ReportAsync(isLast: true, limit.Token)).Wait(FinalReportTimeout);
     }
 
     /// <summary>
@@ -291,7 +292,7 @@ internal sealed class ReleaseFollower
     private void OnProcessExit(object? sender, EventArgs e)
     {
         if (Environment.ExitCode == 0)
-            SayFarewell();
+            SendFinalReport();
     }
 
     /// <summary>
@@ -311,7 +312,7 @@ internal sealed class ReleaseFollower
             foreach (TakenRelease taken in started)
             {
                 string? problem = await FindProblemAsync(taken.Live.Release, hasIt: true, CancellationToken.None).ConfigureAwait(false);
-                await RefuseAsync(taken, problem).ConfigureAwait(false);
+                await RejectAsync(taken, problem).ConfigureAwait(false);
             }
         }
         // Only log the failure. The application's own options validation at startup still catches invalid settings.
@@ -337,15 +338,16 @@ internal sealed class ReleaseFollower
                 Labels = { _labels.Take(ClusterRules.ReportedLabelsMax) },
                 Revision = revision,
             };
-            IEnumerable<TakenRelease> told = _taken.All.Where(taken => !isIdle || taken.IsWell || taken.Problem is not null);
-            report.Releases.AddRange(told.Take(ClusterRules.ReportedChecksMax).Select(taken => new InstanceRelease
+            IEnumerable<TakenRelease> reported = _taken.All.Where(taken => !isIdle || taken.IsWell || taken.Problem is not null);
+            report.Releases.AddRange(reported.Take(ClusterRules.ReportedChecksMax).Select(taken => new InstanceRelease
             {
                 Id = taken.Live.Id,
                 Key = taken.Live.Key,
                 OnTrial = taken is { IsWell: false, Problem: null },
                 Problem = Shortened(taken.Problem),
             }));
-            report.Checked.AddRange(_checked.TakeLast(ClusterRules.ReportedChecksMax).Select(one => new CheckedDraft { Id = one.Key, Problem = Shortened(one.Value) }));
+            report.Checked.AddRange(
+                _checked.TakeLast(ClusterRules.ReportedChecksMax).Select(one => new CheckedDraft { Id = one.Key, Problem = Shortened(one.Value) }));
             return report;
         }
     }
@@ -353,10 +355,11 @@ internal sealed class ReleaseFollower
     private static string Shortened(string? problem) =>
         problem is null ? "" : problem.Length <= ClusterRules.ProblemCharactersMax ? problem : problem[..ClusterRules.ProblemCharactersMax];
 
-    private async Task<(ConfigSnapshot Snapshot, string Prefix)> ReadAsync(CoordinatorConfiguration configuration, ReadConsistency consistency, CancellationToken stopping)
+    private async Task<(ConfigSnapshot Snapshot, string Prefix)> ReadAsync(
+        CoordinatorConfiguration configuration, ReadConsistency consistency, CancellationToken stopping)
     {
         int groups = await configuration.CountGroupsAsync(stopping).ConfigureAwait(false);
-        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw Refusal.Of(ErrorCode.SpansGroups, "");
+        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw Rejection.Of(ErrorCode.SpansGroups, "");
         ReadOptions options = new() { Consistency = consistency };
         // Include the rollouts of parent prefixes, unless the application is not allowed to read them.
         string wide = folder + _prefix[..(_prefix.IndexOf('/') + 1)], own = folder + _prefix;
@@ -383,7 +386,7 @@ internal sealed class ReleaseFollower
                 (ConfigSnapshot snapshot, string prefix) = await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false);
                 // If a different cluster has responded, ignore its rollouts until the application has loaded that
                 // cluster's settings.
-                if (!_settings.IsOfAnother(snapshot))
+                if (!_settings.IsFromOtherCluster(snapshot))
                 {
                     await TakeAsync(() => _known.Replace(snapshot), stopping).ConfigureAwait(false);
                     backoff.Reset();
@@ -501,11 +504,11 @@ internal sealed class ReleaseFollower
                 return (hasIt ? now.Except(then) : then.Except(now)).ToList() is { Count: > 0 } problems
                     ? string.Join(' ', problems.Select(one => $"{one.Option}: {one.Problem}"))
                     : null;
-            }, stopping).WaitAsync(CheckPatience, stopping).ConfigureAwait(false);
+            }, stopping).WaitAsync(CheckTimeout, stopping).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
-            return $"The instance did not finish validating its options within {CheckPatience.TotalSeconds} s.";
+            return $"The instance did not finish validating its options within {CheckTimeout.TotalSeconds} s.";
         }
         // The application's host has just been disposed, so there are no options left to validate.
         catch (ObjectDisposedException)
@@ -547,15 +550,17 @@ internal sealed class ReleaseFollower
                 (hasStarted, taken.IsWell) = (true, false);
                 began = Stopwatch.GetTimestamp();
             }
-            IReadOnlyDictionary<string, string> failing = host is { HasStarted: true } ? await FindUnhealthyAsync(host, stopping).ConfigureAwait(false) : before;
+            IReadOnlyDictionary<string, string> failing = host is { HasStarted: true }
+                ? await FindUnhealthyAsync(host, stopping).ConfigureAwait(false)
+                : before;
             if (host is { IsStopping: true } || !IsWatched(taken))
                 return;
             TimeSpan passed = Stopwatch.GetElapsedTime(began);
             if (failing.Keys.Except(before.Keys).FirstOrDefault() is { } check)
             {
                 unhealthySince ??= Stopwatch.GetTimestamp();
-                if (Stopwatch.GetElapsedTime(unhealthySince.Value) >= UnhealthyMax && (!startsWithIt || taken.IsWell || passed >= WarmUp))
-                    await RefuseAsync(taken, $"The instance became unhealthy with these settings. {check}: {failing[check]}").ConfigureAwait(false);
+                if (Stopwatch.GetElapsedTime(unhealthySince.Value) >= MaxUnhealthy && (!startsWithIt || taken.IsWell || passed >= WarmUp))
+                    await RejectAsync(taken, $"The instance became unhealthy with these settings. {check}: {failing[check]}").ConfigureAwait(false);
                 continue;
             }
             unhealthySince = null;
@@ -584,7 +589,7 @@ internal sealed class ReleaseFollower
     /// If there is a problem, removes the rollout's changes from the application's settings and reports the problem to
     /// the cluster.
     /// </summary>
-    private async Task RefuseAsync(TakenRelease taken, string? problem)
+    private async Task RejectAsync(TakenRelease taken, string? problem)
     {
         if (problem is null)
             return;
@@ -637,7 +642,7 @@ internal interface ISettingsOnTrial
     long Revision { get; }
 
     /// <summary>Returns whether the snapshot is from a different cluster than the application's settings.</summary>
-    bool IsOfAnother(ConfigSnapshot snapshot);
+    bool IsFromOtherCluster(ConfigSnapshot snapshot);
 
     /// <summary>
     /// Returns the settings as they would be with the changes, and a description of any unreadable value (null if all

@@ -11,7 +11,7 @@ internal sealed class JobSchedule
 {
     public const string Examples = "\"0 2 * * *\" (at 02:00), \"*/5 * * * *\" (every five minutes), \"@hourly\", \"30s\" or \"2h\"";
 
-    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The increasingly long time spans that are searched to find a schedule's most recent occurrence. A span is
@@ -43,7 +43,7 @@ internal sealed class JobSchedule
         TimeZoneInfo zone = FindZone(timeZone);
         if (DurationText.Parse(text) is { } interval)
         {
-            return interval >= IntervalMin
+            return interval >= MinInterval
                 ? new JobSchedule(text, null, interval, zone)
                 : throw new FormatException($"Schedule \"{text}\" is too short. The minimum interval is 1s.");
         }
@@ -113,7 +113,8 @@ internal sealed class JobSchedule
         {
             string hint = fields.Length == 7 ? " The seventh field of Quartz (the year) is not supported." : "";
             throw new FormatException(
-                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six " + $"with the second first.{hint} Examples: {Examples}.");
+                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six "
+                    + $"with the second first.{hint} Examples: {Examples}.");
         }
         try
         {
@@ -148,7 +149,8 @@ internal sealed class JobSchedule
         catch (Exception e) when (e is TimeZoneNotFoundException or InvalidTimeZoneException or System.Security.SecurityException)
         {
             throw new FormatException(
-                $"TimeZone \"{name}\" was not found on this machine. Use a name such as \"Europe/Berlin\". A minimal container image might need the tzdata package.", e);
+                $"TimeZone \"{name}\" was not found on this machine. Use a name such as \"Europe/Berlin\". "
+                + $"A minimal container image might need the tzdata package.", e);
         }
     }
 

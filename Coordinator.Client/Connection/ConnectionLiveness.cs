@@ -1,0 +1,119 @@
+namespace Coordinator.Client.Connection;
+
+/// <summary>
+/// The action that the client must take now to keep a connection alive or to detect that the server is dead.
+/// </summary>
+internal enum LivenessAction
+{
+    None,
+
+    /// <summary>Send a ping, which the server must respond to.</summary>
+    Ask,
+
+    /// <summary>Send an unsolicited pong to show that the client is alive.</summary>
+    Tell,
+
+    /// <summary>The server did not respond to a ping in time.</summary>
+    Dead,
+}
+
+/// <summary>Decides when to ping the server and when to consider the connection dead.</summary>
+/// <remarks>
+/// While a request is outstanding, the server is pinged early to find out why it has not responded. If the request is
+/// only waiting for a lock, the server responds to the ping immediately. If the server's machine is unresponsive, the
+/// ping times out. On a slow link, the pong arrives after all data in flight. All times are relative to an arbitrary
+/// origin. <see cref="Heard"/> can be called from a different thread than the other members.
+/// </remarks>
+/// <param name="interval">
+/// The idle time before the server is pinged if no request is outstanding. Zero disables pings.
+/// </param>
+/// <param name="timeout">
+/// The time that the server has to respond. If it is infinite, unsolicited pongs are sent instead of pings.
+/// </param>
+internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, TimeSpan start)
+{
+    /// <summary>The time to wait for a response before sending a ping. Most responses take milliseconds.</summary>
+    private static readonly TimeSpan TypicalResponse = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>
+    /// The ping timeout while a request is outstanding. A server that is unresponsive for this long would also lose its
+    /// Raft leadership.
+    /// </summary>
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// If a connection check runs more than this much later than scheduled, this process is assumed to have been
+    /// paused. The ping timeout then restarts, because the response might have arrived but not been read.
+    /// </summary>
+    private static readonly TimeSpan MaxLate = TimeSpan.FromMilliseconds(250);
+
+    private readonly bool _isAsked = timeout != Timeout.InfiniteTimeSpan;
+    private long _heardTicks = start.Ticks;
+    private TimeSpan _reportedAt = start;
+    private TimeSpan _tookAt = TimeSpan.MinValue;
+    private TimeSpan _owesSince = TimeSpan.MinValue;
+    private TimeSpan? _askedAt;
+    private TimeSpan _timeout;
+    private TimeSpan _lookDue = TimeSpan.MaxValue;
+
+    private TimeSpan HeardAt => TimeSpan.FromTicks(Volatile.Read(ref _heardTicks));
+
+    private bool Owes => _owesSince >= HeardAt;
+
+    public void Heard(TimeSpan now) => Volatile.Write(ref _heardTicks, now.Ticks);
+
+    /// <summary>Records that a blocked write completed because the server read data.</summary>
+    public void Took(TimeSpan now) => _tookAt = now;
+
+    /// <summary>Records that a request was sent, so that a response from the server is now expected.</summary>
+    public void Sent(TimeSpan now)
+    {
+        if (!Owes)
+            _owesSince = now;
+    }
+
+    /// <summary>Evaluates the state of the connection.</summary>
+    /// <returns>The action to take now, and the maximum time until the next call.</returns>
+    public (LivenessAction Sign, TimeSpan Wait) Look(TimeSpan now)
+    {
+        if (interval <= TimeSpan.Zero)
+            return (LivenessAction.None, Timeout.InfiniteTimeSpan);
+        bool stoodStill = _lookDue != TimeSpan.MaxValue && now - _lookDue > MaxLate;
+        (LivenessAction sign, TimeSpan wait) = _isAsked ? Ask(now, stoodStill) : Report(now);
+        _lookDue = now + wait;
+        return (sign, wait);
+    }
+
+    private (LivenessAction Sign, TimeSpan Wait) Ask(TimeSpan now, bool stoodStill)
+    {
+        if (_askedAt is { } askedAt && HeardAt < askedAt)
+        {
+            if (stoodStill)
+                _askedAt = askedAt = now;
+            TimeSpan left = Later(askedAt, _tookAt) + _timeout - now;
+            return left > TimeSpan.Zero ? (LivenessAction.None, left) : (LivenessAction.Dead, TimeSpan.Zero);
+        }
+        _askedAt = null;
+        bool owes = Owes;
+        TimeSpan untilAsked = (owes ? Earlier(_owesSince + TypicalResponse, HeardAt + interval) : HeardAt + interval) - now;
+        if (untilAsked > TimeSpan.Zero)
+            return (LivenessAction.None, untilAsked);
+        _askedAt = now;
+        bool isSlow = _tookAt > now - timeout;
+        _timeout = owes && !isSlow ? Earlier(timeout, MaxResponse) : timeout;
+        return (LivenessAction.Ask, _timeout);
+    }
+
+    private (LivenessAction Sign, TimeSpan Wait) Report(TimeSpan now)
+    {
+        TimeSpan untilReported = _reportedAt + interval - now;
+        if (untilReported > TimeSpan.Zero)
+            return (LivenessAction.None, untilReported);
+        _reportedAt = now;
+        return (LivenessAction.Tell, interval);
+    }
+
+    private static TimeSpan Earlier(TimeSpan a, TimeSpan b) => a < b ? a : b;
+
+    private static TimeSpan Later(TimeSpan a, TimeSpan b) => a > b ? a : b;
+}

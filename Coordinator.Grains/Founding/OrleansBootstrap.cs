@@ -1,0 +1,159 @@
+using System.Collections.Concurrent;
+using Coordinator.Contracts;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+using Google.Protobuf;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// Creates the initial peers of all groups in the databases (safety rule 1). Any number of silos can run this
+/// concurrently.
+/// </summary>
+/// <remarks>
+/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, the cluster is
+/// defined by a bootstrap record that is written once, to the database whose name sorts first. The record is written
+/// only when all databases are reachable and none contains a cluster. It lists the storage ID of each database. A
+/// database that is emptied later gets a different ID and therefore no peers.
+/// </remarks>
+internal sealed partial class OrleansBootstrap(
+    PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestore restore, OneCluster one,
+    WitnessOptions marker, TimeProvider time, ILogger log)
+{
+    private static readonly TimeSpan AskAgain = TimeSpan.FromSeconds(1);
+
+    private readonly Bootstrapper _bootstrapper = new(options.Groups, options.State, options.Restore, marker, log);
+    private readonly ConcurrentDictionary<string, StoredSilo> _settled = new(StringComparer.Ordinal);
+    private IReadOnlyList<Claim> _late = [];
+    private volatile ClusterBootstrap? _bootstrap;
+    private volatile ByteString? _found;
+    private volatile bool _isBootstrapped;
+
+    /// <summary>
+    /// The ID of the cluster in this silo's databases, or <see langword="null"/> if it is not known. Other silos can
+    /// read the ID even before this silo has checked that they run the same cluster.
+    /// </summary>
+    public ByteString? Found => _found;
+
+    /// <summary>
+    /// Returns whether the database is ready for use. It is ready when it belongs to the cluster or can join it, and
+    /// this silo has read its list of peers.
+    /// </summary>
+    public bool IsSettled(string location) => locations.IsShared ? _isBootstrapped : _settled.ContainsKey(location);
+
+    /// <summary>Waits until the cluster is known.</summary>
+    /// <exception cref="GroupStartException">
+    /// The stored cluster is the wrong one, has a different number of groups, or was not created from the snapshots to
+    /// be restored.
+    /// </exception>
+    public async Task<Guid> SettleAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                Guid? settled = locations.IsShared
+                    ? await SettleSharedAsync(cancellationToken)
+                    : await SettleSeparateAsync(cancellationToken);
+                if (settled is { } clusterId)
+                {
+                    // Publish the cluster ID before comparing it with those of the other silos. If two silos start
+                    // concurrently with different clusters, at least one of them then detects the conflict.
+                    _found = ByteString.CopyFrom(clusterId.ToByteArray());
+                    await one.CheckAsync(clusterId, cancellationToken);
+                    _isBootstrapped = true;
+                    return clusterId;
+                }
+            }
+            catch (GroupStartException)
+            {
+                _found = null;
+                throw;
+            }
+            catch (Exception e) when (databases.IsWaitedFor(e) || e is AlreadyBootstrappedException)
+            {
+                // Another silo bootstrapped the cluster first, or this silo's write may have committed despite the
+                // error. The next iteration reloads the stored state.
+                OrleansLog.FoundingWaits(log, e.Message);
+            }
+            await Task.Delay(AskAgain, time, cancellationToken);
+        }
+    }
+
+    /// <summary>Searches the databases for a peer that another silo has created.</summary>
+    /// <returns><see langword="true"/> if all databases could be queried.</returns>
+    public async Task<bool> LearnStoredAsync(PeerKey key, CancellationToken cancellationToken)
+    {
+        bool isEverywhere = true;
+        foreach (string location in locations.IsShared ? [PeerStorageLocations.SharedLocation(key.Peer)] : locations.Databases)
+        {
+            try
+            {
+                if (IsSettled(location) && databases.Find(location) is { } database)
+                {
+                    if (await database.FindPeerAsync(key, cancellationToken) is not null)
+                        locations.Learn(key, location);
+                    continue;
+                }
+            }
+            catch (Exception e) when (DatabaseConnections.IsFault(e))
+            {
+                OrleansLog.DatabaseWaits(log, location, e.Message);
+            }
+            isEverywhere = false;
+        }
+        return isEverywhere;
+    }
+
+    /// <summary>Makes one attempt to find or bootstrap the cluster in the shared database.</summary>
+    /// <returns>The cluster ID, or <see langword="null"/> if this silo must wait for another silo.</returns>
+    private async Task<Guid?> SettleSharedAsync(CancellationToken cancellationToken)
+    {
+        PeerDatabase database = await databases.OpenAsync("(shared)", cancellationToken);
+        if (await database.ReadSiloAsync(cancellationToken) is { } silo)
+            throw new GroupStartException(
+                $"The database cannot be shared by all peers, because it already belongs to the silo or named database {silo.SiloId}.");
+        if (await database.ReadClusterAsync(cancellationToken) is { } stored)
+        {
+            if (stored.Groups != options.Groups)
+                throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
+            var cluster = new ClusterBootstrap
+            {
+                ClusterId = ByteString.CopyFrom(stored.ClusterId.ToByteArray()),
+                Restore = await OrleansRestore.ReadAsync(database, cancellationToken),
+            };
+            if (!await restore.AgreesAsync(cluster, [database], lacking: [], cancellationToken))
+                return null;
+            if (KnownCluster.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
+                throw new GroupStartException(exchanged);
+            KnownCluster.Remember(marker, stored.ClusterId);
+            // TrustStorage applies only to this start. Delete the old durability markers now, because they would
+            // otherwise quarantine a peer that moves to this silo later.
+            foreach (StoredPeer peer in marker.TrustStorage ? stored.Peers : [])
+                await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, marker, log, cancellationToken);
+            LearnShared(stored.Peers.Select(peer => peer.Key));
+            return stored.ClusterId;
+        }
+        restore.SawNone();
+        if (EarlierStorage.BootstrapProblem(marker, restores: options.Restore is not null) is { } emptied)
+            throw new GroupStartException(emptied);
+        if (!await one.CanBootstrapAsync(cancellationToken))
+            return null;
+        (string, Guid)[] places =
+            [.. Enumerable.Range(1, options.Peers).Select(number => (PeerStorageLocations.SharedLocation(new(number)), GroupBootstrap.RandomId()))];
+        (Guid clusterId, IReadOnlyList<NewPeer> peers) = await _bootstrapper.CreateSharedAsync(
+            database, group => GroupBootstrap.LocationsOf(places, group), prepareMarkers: marker.Renews, cancellationToken);
+        LearnShared(peers.Select(peer => peer.Key));
+        return clusterId;
+    }
+
+    private void LearnShared(IEnumerable<PeerKey> keys)
+    {
+        foreach (PeerKey key in keys)
+            locations.Learn(key, PeerStorageLocations.SharedLocation(key.Peer));
+    }
+}

@@ -1,0 +1,163 @@
+using System.Text;
+using Coordinator.Grains.Orleans;
+using Coordinator.Grains.Storage;
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+using Npgsql;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// The SQL statements that read and write durability markers for the <see cref="DurabilityMarkerTable"/>. A marker
+/// consists of a storage position (the mark) and an optional finding of data loss (the verdict).
+/// </summary>
+/// <remarks>
+/// Invariants: each storage ID has its own row, so a peer's earlier storage is not affected. A mark never moves
+/// backward, and a verdict is never overwritten. Therefore, neither a late write from a dead silo nor rolled-back
+/// storage can erase evidence. The mark and the verdict have separate checksums, because they can be written
+/// independently.
+/// </remarks>
+internal static class DurabilityMarkerStatements
+{
+    private const string Table = $"{OrleansTables.Schema}.peer_witness";
+
+    /// <summary>Reads a marker, or returns <see langword="null"/> if it has no row.</summary>
+    /// <exception cref="CorruptRowException">A checksum is wrong.</exception>
+    public static async Task<StorageWitness?> ReadAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
+    {
+        await using var command = new NpgsqlCommand(
+            $"""
+            SELECT epoch, write_seq, system_id, timeline, lsn, checksum, verdict, verdict_checksum FROM {Table}
+            WHERE group_id = $1 AND peer_id = $2 AND storage_id = $3
+            """,
+            connection);
+        command.Add(key.Group).Add(key.Peer.Value).Add(storageId);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync();
+        if (!await reader.ReadAsync())
+            return null;
+        string verdict = reader.GetString(6);
+        var marker = new StorageWitness(
+            new StorageMark(storageId, reader.GetInt64(0), reader.GetInt64(1)),
+            new DatabaseMoment(reader.GetInt64(2), reader.GetInt64(3), reader.GetInt64(4)),
+            verdict.Length > 0 ? verdict : null);
+        return reader.GetInt32(5) == MarkChecksum(key, marker) && reader.GetInt32(7) == VerdictChecksum(key, storageId, verdict)
+            ? marker
+            : throw new CorruptRowException($"table {Table}, peer {key}, storage {storageId}: checksum mismatch");
+    }
+
+    /// <summary>Writes the durability markers atomically.</summary>
+    /// <param name="rows">The markers, without duplicates.</param>
+    /// <returns>The storage positions that the rows now contain.</returns>
+    public static async Task<StorageMark[]> WriteAsync(
+        NpgsqlConnection connection, IReadOnlyList<(PeerKey Key, StorageWitness Witness)> rows)
+    {
+        await using var batch = new NpgsqlBatch(connection);
+        batch.BatchCommands.Add(Marks(rows));
+        (PeerKey, StorageWitness)[] judged = [.. rows.Where(row => row.Witness.Verdict is not null)];
+        if (judged.Length > 0)
+            batch.BatchCommands.Add(Verdicts(judged));
+        batch.BatchCommands.Add(Held(rows));
+        var held = new StorageMark[rows.Count];
+        await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
+        for (int i = 0; await reader.ReadAsync(); i++)
+            held[i] = new StorageMark(rows[i].Witness.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
+        // Read to the end of the results, because PostgreSQL confirms the commit only there.
+        await reader.NextResultAsync();
+        return held;
+    }
+
+    public static async Task<bool> DeleteAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
+    {
+        await using var command = new NpgsqlCommand(
+            $"DELETE FROM {Table} WHERE group_id = $1 AND peer_id = $2 AND storage_id = $3", connection);
+        command.Add(key.Group).Add(key.Peer.Value).Add(storageId);
+        return await command.ExecuteNonQueryAsync() > 0;
+    }
+
+    // Write in key order, so that two silos that write the same rows cannot deadlock.
+    private static NpgsqlBatchCommand Marks(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
+    {
+        var command = new NpgsqlBatchCommand(
+            $"""
+            INSERT INTO {Table} AS w (
+                group_id, peer_id, storage_id, epoch, write_seq, system_id, timeline, lsn, checksum, verdict_checksum)
+            SELECT * FROM unnest(
+                $1::int[], $2::bigint[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[],
+                $9::int[], $10::int[])
+            ORDER BY 1, 2, 3
+            ON CONFLICT (group_id, peer_id, storage_id) DO UPDATE SET
+                epoch = excluded.epoch, write_seq = excluded.write_seq, system_id = excluded.system_id,
+                timeline = excluded.timeline, lsn = excluded.lsn, checksum = excluded.checksum
+            WHERE w.epoch <= excluded.epoch AND w.write_seq <= excluded.write_seq
+            """);
+        AddKeys(command, rows)
+            .With(Column(rows, row => row.DurabilityMarker.Mark.Epoch)).With(Column(rows, row => row.DurabilityMarker.Mark.WriteSeq))
+            .With(Column(rows, row => row.DurabilityMarker.Moment.System)).With(Column(rows, row => row.DurabilityMarker.Moment.Timeline))
+            .With(Column(rows, row => row.DurabilityMarker.Moment.Lsn)).With(Column(rows, row => MarkChecksum(row.Key, row.DurabilityMarker)))
+            .With(Column(rows, row => VerdictChecksum(row.Key, row.DurabilityMarker.Mark.StorageId, "")));
+        return command;
+    }
+
+    /// <summary>
+    /// Builds the command that stores the findings of data loss (verdicts). It must run after the command from
+    /// <see cref="Marks"/>, which locks the rows.
+    /// </summary>
+    private static NpgsqlBatchCommand Verdicts(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
+    {
+        var command = new NpgsqlBatchCommand(
+            $"""
+            UPDATE {Table} w SET verdict = v.verdict, verdict_checksum = v.checksum
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[], $4::text[], $5::int[])
+                AS v (group_id, peer_id, storage_id, verdict, checksum)
+            WHERE w.group_id = v.group_id AND w.peer_id = v.peer_id AND w.storage_id = v.storage_id AND w.verdict = ''
+            """);
+        AddKeys(command, rows)
+            .With(Column(rows, row => row.DurabilityMarker.Verdict!))
+            .With(Column(rows, row => VerdictChecksum(row.Key, row.DurabilityMarker.Mark.StorageId, row.DurabilityMarker.Verdict!)));
+        return command;
+    }
+
+    /// <summary>Builds the query that returns the recorded storage positions in the order of the given rows.</summary>
+    private static NpgsqlBatchCommand Held(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
+    {
+        var command = new NpgsqlBatchCommand(
+            $"""
+            SELECT w.epoch, w.write_seq
+            FROM unnest($1::int[], $2::bigint[], $3::uuid[]) WITH ORDINALITY AS v (group_id, peer_id, storage_id, ordinal)
+            JOIN {Table} w USING (group_id, peer_id, storage_id)
+            ORDER BY v.ordinal
+            """);
+        AddKeys(command, rows);
+        return command;
+    }
+
+    /// <summary>
+    /// Returns whether any peer has voted or acknowledged an entry. A durability marker that records no write was left
+    /// by an interrupted bootstrap and does not count.
+    /// </summary>
+    public static async Task<bool> HavePromisesAsync(NpgsqlConnection connection)
+    {
+        await using var command = new NpgsqlCommand($"SELECT EXISTS (SELECT FROM {Table} WHERE write_seq > 0 OR verdict <> '')", connection);
+        return (bool)(await command.ExecuteScalarAsync())!;
+    }
+
+    private static NpgsqlParameterCollection AddKeys(
+        NpgsqlBatchCommand command, IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows) =>
+        command.Parameters.With(Column(rows, row => row.Key.Group)).With(Column(rows, row => row.Key.Peer.Value))
+            .With(Column(rows, row => row.DurabilityMarker.Mark.StorageId));
+
+    private static T[] Column<T>(
+        IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows, Func<(PeerKey Key, StorageWitness DurabilityMarker), T> field) =>
+        [.. rows.Select(field)];
+
+    private static int MarkChecksum(PeerKey key, StorageWitness marker) =>
+        Of(RowKind.WitnessMark, key, marker.Mark.StorageId)
+            .Add(marker.Mark.Epoch).Add(marker.Mark.WriteSeq)
+            .Add(marker.Moment.System).Add(marker.Moment.Timeline).Add(marker.Moment.Lsn).Value;
+
+    private static int VerdictChecksum(PeerKey key, Guid storageId, string verdict) =>
+        Of(RowKind.WitnessVerdict, key, storageId).Add(Encoding.UTF8.GetBytes(verdict)).Value;
+
+    private static RowChecksum Of(RowKind kind, PeerKey key, Guid storageId) =>
+        new RowChecksum(kind).Add(key.Group).Add(key.Peer.Value).Add(storageId);
+}

@@ -1,0 +1,26 @@
+using Coordinator.Peers.Storage;
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Grains;
+
+/// <summary>
+/// The durability marker of one peer's storage, kept as a row of the <see cref="DurabilityMarkerTable"/>. Its
+/// operations wait indefinitely for the database.
+/// </summary>
+internal sealed class TableDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId) : IDurabilityMarker
+{
+    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) =>
+        table.ReadAsync(key, storageId, cancellationToken);
+
+    /// <summary>
+    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
+    /// recorded is kept.
+    /// </summary>
+    public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
+        WriteAsync(new StorageWitness(new StorageMark(storageId, 0, 0), moment), cancellationToken);
+
+    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) =>
+        table.WriteAsync(key, marker, cancellationToken);
+
+    public Task DeleteAsync(CancellationToken cancellationToken) => table.DeleteAsync(key, storageId, cancellationToken);
+}

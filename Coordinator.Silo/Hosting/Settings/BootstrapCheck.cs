@@ -1,0 +1,43 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Installation.Postgres;
+using Coordinator.Peers.Startup;
+using Coordinator.Server.Hosts;
+
+namespace Coordinator.Silo.Hosting;
+
+/// <summary>
+/// Prevents the creation of a new cluster while some configured settings have no effect, for example because they are
+/// misspelled. Some settings cannot be changed after a cluster is created. An existing cluster starts anyway and logs a
+/// warning.
+/// </summary>
+internal static class BootstrapCheck
+{
+    /// <summary>Runs the check.</summary>
+    /// <exception cref="StartupException">No cluster exists yet, and some settings have no effect.</exception>
+    public static async Task CheckAsync(CoordinatorOptions options)
+    {
+        if (options.Unused.Count == 0 || await HasClusterAsync(options))
+            return;
+        throw new StartupException(
+            ExitCode.BadOptions,
+            $"""
+            cannot create a new cluster because these settings have no effect:
+              {string.Join("\n  ", options.Unused)}
+            Correct or remove them.
+            """);
+    }
+
+    private static async Task<bool> HasClusterAsync(CoordinatorOptions options)
+    {
+        if (options.ConnectionString is not { } database)
+            return PostgresFolder.HasClusterFor(options.SharedFolder);
+        try
+        {
+            return await DatabaseContents.HasClusterAsync(database);
+        }
+        catch (Exception e) when (SiloHost.ToStartupException(e, database) is { } explained)
+        {
+            throw explained;
+        }
+    }
+}

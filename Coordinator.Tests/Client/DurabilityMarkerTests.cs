@@ -1,0 +1,53 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Tests.Client;
+
+/// <summary>
+/// Tests that a client remembers the highest log index that it has seen and never returns older state (safety rule 23).
+/// </summary>
+public sealed class DurabilityMarkerTests
+{
+    private readonly MachineHost _host = new();
+
+    [Fact]
+    public void Every_read_request_carries_the_highest_log_index_that_the_client_has_seen()
+    {
+        _host.AcquireNow();
+        Read(out _, seen: 0, completedAt: 70);
+        Read(out _, seen: 70, completedAt: 71);
+        Read(out _, seen: 71, completedAt: 71);
+    }
+
+    [Fact]
+    public void A_read_fails_with_RolledBack_if_its_response_is_older_than_a_log_index_that_the_client_has_seen()
+    {
+        _host.AcquireNow();
+        Read(out _, seen: 0, completedAt: 70);
+
+        Read(out object caller, seen: 70, completedAt: 69);
+
+        Assert.Equal(ErrorCode.RolledBack, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
+    }
+
+    [Fact]
+    public void A_read_rejected_with_ReplicaBehind_stays_pending_for_a_retry()
+    {
+        _host.AcquireNow();
+        Read(out object caller, seen: 0, completedAt: 70, ErrorCode.ReplicaBehind);
+
+        Assert.False(_host.Completed.ContainsKey(caller));
+    }
+
+    private void Read(out object caller, long seen, long completedAt, ErrorCode error = ErrorCode.KeyNotFound)
+    {
+        caller = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
+        ClientFrame asked = _host.Take();
+        Assert.Equal(seen, asked.Query.SeenIndex);
+        _host.Receive(new ServerFrame
+        {
+            CorrelationId = asked.CorrelationId,
+            Query = new QueryAnswer { Error = error, Position = new Position { Index = completedAt } },
+        });
+    }
+}

@@ -1,0 +1,58 @@
+using Coordinator.Grains;
+using Coordinator.Grains.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Peers;
+
+/// <summary>
+/// Creates or loads the peers of the embedded host. On the first start, one transaction creates the peers of all groups
+/// in the host's database (safety rule 1).
+/// </summary>
+internal static class EmbeddedBootstrap
+{
+    /// <summary>Reads the stored cluster, or bootstraps a new one if the database is empty.</summary>
+    /// <exception cref="GroupStartException">
+    /// The database belongs to a silo of the cluster host, has a different number of groups, is not empty although a
+    /// restore was requested, or is not the database in which this host's peers were stored.
+    /// </exception>
+    public static async Task<StoredCluster> ReadOrBootstrapAsync(
+        SiloGroupOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken)
+    {
+        if (await database.ReadSiloAsync(cancellationToken) is { } silo)
+        {
+            throw new GroupStartException(
+                $"The database belongs to server {silo.SiloId} of a multi-server cluster. Start that server with Coordinator:Host = Cluster.");
+        }
+        if (await database.ReadClusterAsync(cancellationToken) is { } stored)
+        {
+            if (options.Restore is not null)
+            {
+                throw new GroupStartException(
+                    $"The database already contains cluster {stored.ClusterId}, but a restore requires an empty database. "
+                    + $"If an earlier start restored that cluster, start without --restore.");
+            }
+            if (stored.Groups != options.Groups)
+                throw GroupStartException.OtherGroups(stored.Groups, options.Groups, isStoredHere: true);
+            // A peer gets a new storage ID when it recovers from data loss, which may have happened on another machine.
+            // If such recovery is enabled, compare the cluster ID instead of the storage IDs.
+            string? problem = options.Witness.Renews
+                ? KnownCluster.Problem(options.Witness, stored.ClusterId, isRestored: await database.ReadRestoredAsync(cancellationToken) is not null)
+                : EarlierStorage.ProblemOf(stored, options.Witness);
+            if (problem is not null)
+                throw new GroupStartException(problem);
+            int peersOfFirst = stored.Peers.Count(peer => peer.Key.Group == 0);
+            if (peersOfFirst != options.Peers)
+                HostLog.PeersDiffer(log, 0, peersOfFirst, options.Peers);
+            KnownCluster.Remember(options.Witness, stored.ClusterId);
+            return stored;
+        }
+        if (EarlierStorage.BootstrapProblem(options.Witness, restores: options.Restore is not null) is { } emptied)
+            throw new GroupStartException(emptied);
+        // Create the durability markers first. The next start must recognize the cluster even if this process exits
+        // before any peer has run.
+        await new Bootstrapper(options.Groups, options.State, options.Restore, options.Witness, log).CreateSharedAsync(
+            database, _ => GroupBootstrap.LocationsIn(options.SiloId, options.Peers), prepareMarkers: true, cancellationToken);
+        return await database.ReadClusterAsync(cancellationToken)
+            ?? throw new GroupStartException("The cluster was not found in the database immediately after it was bootstrapped.");
+    }
+}

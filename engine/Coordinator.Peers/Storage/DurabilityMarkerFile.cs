@@ -1,0 +1,154 @@
+using System.Globalization;
+using System.Text;
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// A human-readable file on the silo's machine that records how far one peer's storage has progressed. This durability
+/// marker reveals a database rollback (safety rule 4).
+/// </summary>
+/// <remarks>
+/// Invariants: when <see cref="WriteAsync"/> completes, the file is complete and durable, because a new file is flushed
+/// and renamed, and the directory is then flushed. The recorded position never moves backward, and a recorded finding
+/// of data loss is never overwritten. This matters because silos on one machine can share the directory, and a silo
+/// that no longer owns the peer can write late.
+/// </remarks>
+internal sealed class DurabilityMarkerFile : IDurabilityMarker
+{
+    private const string Heading = "Coordinator witness 1";
+    private const int MaxLockTries = 200;
+
+    /// <summary>
+    /// The delay between attempts to lock the file. Another silo holds the lock only for the duration of one write.
+    /// </summary>
+    private static readonly TimeSpan LockRetryDelay = TimeSpan.FromMilliseconds(5);
+
+    private readonly string _folder;
+    private readonly string _path;
+    private readonly Guid _storageId;
+
+    /// <param name="folder">The directory that contains one marker file and one lock file per storage ID.</param>
+    public DurabilityMarkerFile(string folder, Guid storageId)
+    {
+        _folder = folder;
+        _storageId = storageId;
+        _path = PathOf(folder, storageId);
+    }
+
+    public static string PathOf(string folder, Guid storageId) => Path.Combine(folder, storageId.ToString("D"));
+
+    /// <summary>Reads the marker, or returns <see langword="null"/> if the file does not exist.</summary>
+    /// <exception cref="CorruptRowException">The file is corrupt, so evidence may have been lost.</exception>
+    public StorageWitness? Read()
+    {
+        if (!File.Exists(_path))
+        {
+            return null;
+        }
+
+        string[] lines = File.ReadAllText(_path, Encoding.UTF8).Split('\n');
+        if (lines.Length != 9 || lines[0] != Heading || lines[7] != $"checksum {Checksum(lines[..7])}"
+            || lines[1] != $"storage {_storageId:D}")
+        {
+            throw new CorruptRowException($"file {_path}: checksum mismatch");
+        }
+
+        string verdict = lines[6]["verdict".Length..].Trim();
+        return new StorageWitness(
+            new StorageMark(_storageId, Number(lines[2]), Number(lines[3])),
+            new DatabaseMoment(Number(lines[4]), Number(lines[5].Split(' ')[1]), Number(lines[5])),
+            verdict.Length > 0 ? verdict : null);
+    }
+
+    public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => Task.Run(Read, cancellationToken);
+
+    /// <summary>
+    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
+    /// recorded is kept.
+    /// </summary>
+    public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
+        WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);
+
+    /// <summary>Updates the durability marker. Cancellation has no effect once the file is being written.</summary>
+    public Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken) => Task.Run(
+        async () =>
+        {
+            Directory.CreateDirectory(_folder);
+            await using FileStream locked = await LockAsync(cancellationToken);
+            return Write(marker);
+        },
+        cancellationToken);
+
+    /// <summary>Deletes the marker file. The lock file is kept, because another process may have it open.</summary>
+    public Task DeleteAsync(CancellationToken cancellationToken) => Task.Run(() => File.Delete(_path), cancellationToken);
+
+    /// <summary>Acquires the lock file.</summary>
+    /// <exception cref="IOException">
+    /// The file cannot be locked, or another process has held it for one second.
+    /// </exception>
+    private async Task<FileStream> LockAsync(CancellationToken cancellationToken)
+    {
+        for (int tries = 1; ; tries++)
+        {
+            try
+            {
+                return new FileStream(_path + ".lock", FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
+            }
+            catch (IOException) when (tries < MaxLockTries)
+            {
+                await Task.Delay(LockRetryDelay, cancellationToken);
+            }
+        }
+    }
+
+    private StorageMark Write(StorageWitness marker)
+    {
+        StorageWitness? held = ReadWhole();
+        StorageWitness next = held is null || marker.Mark.Covers(held.Mark) ? marker : held;
+        next = next with { Verdict = held?.Verdict ?? marker.Verdict };
+        if (next != held)
+            Replace(next);
+        return next.Mark;
+    }
+
+    /// <summary>
+    /// Reads the durability marker. A corrupt file is treated as missing, because it contains no usable position.
+    /// </summary>
+    private StorageWitness? ReadWhole()
+    {
+        try
+        {
+            return Read();
+        }
+        catch (CorruptRowException)
+        {
+            return null;
+        }
+    }
+
+    private void Replace(StorageWitness marker)
+    {
+        string[] lines =
+        [
+            Heading,
+            $"storage {_storageId:D}",
+            Invariant($"epoch {marker.Mark.Epoch}"),
+            Invariant($"write {marker.Mark.WriteSeq}"),
+            Invariant($"system {marker.Moment.System}"),
+            Invariant($"timeline {marker.Moment.Timeline} lsn {marker.Moment.Lsn}"),
+            $"verdict {marker.Verdict?.ReplaceLineEndings(" ")}",
+        ];
+        string text = string.Join('\n', lines) + $"\nchecksum {Checksum(lines)}\n";
+        DurableFile.Write(_path, text);
+    }
+
+    private static long Number(string line) => long.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture);
+
+    private static string Invariant(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+
+    private static string Checksum(string[] lines) =>
+        new RowChecksum(RowKind.WitnessFile).Add(Encoding.UTF8.GetBytes(string.Join('\n', lines))).Value
+            .ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,33 @@
+using Coordinator.Grains.Storage;
+using Coordinator.Replica.Storage;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>
+/// A durability marker, which records the progress of one peer's storage outside its database (safety rule 4). It is a
+/// file on the silo's machine or, if peers move between silos, a row that all silos can reach.
+/// </summary>
+/// <remarks>Invariant: when a write completes, the marker is durable and has not moved backward.</remarks>
+internal interface IDurabilityMarker
+{
+    /// <summary>Reads the marker, or returns <see langword="null"/> if it does not exist.</summary>
+    /// <exception cref="CorruptRowException">The marker is corrupt, so evidence may have been lost.</exception>
+    Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken);
+
+    /// <summary>Creates the marker before any data of the peer is stored. An existing marker is kept.</summary>
+    /// <param name="moment">The current identity and position of the peer's database.</param>
+    Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken);
+
+    /// <summary>Updates the durability marker.</summary>
+    /// <returns>
+    /// The storage position that the marker now contains. This is the given position, unless another activation has
+    /// already recorded a later one.
+    /// </returns>
+    Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Deletes the durability marker, either because its peer was permanently removed or because an operator chose to
+    /// trust the storage. This method is idempotent.
+    /// </summary>
+    Task DeleteAsync(CancellationToken cancellationToken);
+}

@@ -1,0 +1,12 @@
+namespace Coordinator.Server.Http;
+
+/// <summary>
+/// Writes the responses of a silo whose Raft peers have not started yet. The liveness check succeeds, and all other
+/// requests get status 503.
+/// </summary>
+internal static class StartingResponse
+{
+    public static Task WriteAsync(HttpContext context) => context.Request.Path == "/health/live"
+        ? StatusResource.LiveAsync(context)
+        : Problems.WriteAsync(context, "Starting", "The server is starting. Try again shortly.", StatusCodes.Status503ServiceUnavailable);
+}

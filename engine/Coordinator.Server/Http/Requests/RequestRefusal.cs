@@ -1,6 +1,0 @@
-using Coordinator.Contracts;
-
-namespace Coordinator.Server.Http;
-
-/// <summary>The reason for rejecting a request: a stable error code and a human-readable message.</summary>
-internal sealed record RequestRefusal(ErrorCode Code, string Message);

@@ -1,0 +1,104 @@
+using Npgsql;
+
+namespace Coordinator.Server.Instances;
+
+/// <summary>
+/// The database row that identifies the primary instance. When instances communicate through the database, the primary
+/// runs the Raft peers for all of them. The row exists only in that connection mode.
+/// </summary>
+/// <remarks>
+/// A takeover succeeds only if the row still names the previous primary. Two instances can still briefly both consider
+/// themselves the primary, but the epoch in the peer's row lets only one of them write.
+/// </remarks>
+/// <param name="Address">
+/// The primary's address in the <see cref="MessageTable"/>, or null if there is no primary.
+/// </param>
+/// <param name="Lives">Whether the primary's database connection is open.</param>
+/// <param name="Timeline">
+/// The PostgreSQL timeline when the instance became the primary. The timeline changes with a database failover.
+/// </param>
+internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, long Timeline)
+{
+    public const string Channel = "coordinator_keeper";
+
+    /// <summary>The interval at which the row is read again if no PostgreSQL notification arrives.</summary>
+    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
+
+    private const string Report = $"pg_notify('{Channel}', '')";
+
+    /// <summary>Reads the row.</summary>
+    /// <returns>The primary, or null if there is no row and instances connect directly.</returns>
+    public static async Task<PrimaryInstance?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand read = new(
+            """
+            SELECT address, name, EXISTS (SELECT FROM pg_stat_get_activity(k.backend) a WHERE coalesce(a.backend_start = k.began, true)), timeline
+            FROM instance_keeper k
+            """,
+            connection);
+        await using NpgsqlDataReader row = await read.ExecuteReaderAsync(cancellationToken);
+        return await row.ReadAsync(cancellationToken)
+            ? new PrimaryInstance(
+                await row.IsDBNullAsync(0, cancellationToken) ? null : row.GetGuid(0), row.GetString(1), row.GetBoolean(2), row.GetInt64(3))
+            : null;
+    }
+
+    /// <summary>
+    /// Waits until the primary instance's row exists, which means that the instances have switched to communication
+    /// through the database.
+    /// </summary>
+    /// <param name="look">Called after each poll that finds no row. It can use the connection.</param>
+    public static async Task AppearsAsync(NpgsqlConnection connection, Func<Task> look, CancellationToken cancellationToken)
+    {
+        await using NpgsqlCommand listen = new($"LISTEN {Channel}", connection);
+        await listen.ExecuteNonQueryAsync(cancellationToken);
+        while (await ReadAsync(connection, cancellationToken) is null)
+        {
+            await look();
+            await connection.WaitAsync(LookInterval, cancellationToken);
+        }
+    }
+
+    /// <summary>Switches all instances to communication through the database.</summary>
+    public static Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        ChangeAsync(connection, "INSERT INTO instance_keeper DEFAULT VALUES ON CONFLICT DO NOTHING RETURNING 1", cancellationToken);
+
+    /// <summary>Switches all instances back to direct connections.</summary>
+    public static Task EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        ChangeAsync(connection, "DELETE FROM instance_keeper RETURNING 1", cancellationToken);
+
+    /// <summary>
+    /// Makes an instance the primary, unless another instance has become the primary since the caller read the row.
+    /// </summary>
+    /// <param name="seen">The row as the caller last read it.</param>
+    /// <param name="backend">
+    /// The PostgreSQL backend process id of a connection that stays open for as long as the new primary runs.
+    /// </param>
+    /// <param name="timeline">The current PostgreSQL timeline.</param>
+    public static Task<bool> TakeAsync(
+        NpgsqlConnection connection, PrimaryInstance seen,
+        Guid address, string name, int backend, long timeline, CancellationToken cancellationToken) => ChangeAsync(
+        connection,
+        """
+        UPDATE instance_keeper SET address = $1, name = $2, backend = $3, began = (SELECT a.backend_start FROM pg_stat_get_activity($3) a), timeline = $5
+        WHERE address IS NOT DISTINCT FROM $4 RETURNING 1
+        """,
+        cancellationToken, address, name, backend, (object?)seen.Address ?? DBNull.Value, timeline);
+
+    /// <summary>Gives up the primary role, so that another instance can take it immediately.</summary>
+    public static Task LeaveAsync(NpgsqlConnection connection, Guid address, CancellationToken cancellationToken) =>
+        ChangeAsync(connection, "UPDATE instance_keeper SET address = NULL WHERE address = $1 RETURNING 1", cancellationToken, address);
+
+    /// <summary>Executes a change and notifies all instances if it had an effect.</summary>
+    /// <returns>Whether a row changed.</returns>
+    private static async Task<bool> ChangeAsync(NpgsqlConnection connection, string change, CancellationToken cancellationToken, params object[] values)
+    {
+        await using NpgsqlCommand command = new($"WITH changed AS ({change}) SELECT 1 FROM changed, {Report}", connection);
+        foreach (object value in values)
+        {
+            command.Parameters.Add(value is DBNull
+                ? new NpgsqlParameter { Value = value, NpgsqlDbType = NpgsqlTypes.NpgsqlDbType.Uuid } : new NpgsqlParameter { Value = value });
+        }
+        return await command.ExecuteScalarAsync(cancellationToken) is not null;
+    }
+}

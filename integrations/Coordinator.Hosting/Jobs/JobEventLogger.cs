@@ -1,0 +1,59 @@
+using Coordinator.Client;
+using Coordinator.Contracts;
+using Microsoft.Extensions.Logging;
+
+namespace Coordinator.Hosting;
+
+/// <summary>Logs the changes to a job that the cluster reports.</summary>
+internal sealed class JobEventLogger(ILogger log)
+{
+    /// <summary>Logs a changed schedule or a lost run.</summary>
+    /// <param name="before">
+    /// The previous state of the job, or <see langword="null"/> if this is the first update.
+    /// </param>
+    public void Report(CoordinatorJobs jobs, JobState state, JobInfo? before, JobInfo now)
+    {
+        bool isInForce = now.Schedule == state.Schedule.Text;
+        bool wasInForce = before is null || before.Schedule == state.Schedule.Text;
+        if (!isInForce && wasInForce)
+            JobLog.Replaced(log, state.Name, now.Schedule, state.Schedule.Text);
+        else if (isInForce && !wasInForce)
+            JobLog.InForce(log, state.Name, state.Schedule.Text);
+        if (now.Runs is not [{ Outcome: RunOutcome.Lost } last, ..])
+            return;
+        // On the first update, log a lost run only if this is the only instance. All instances might have crashed, and
+        // the first one to restart must then log the loss.
+        bool isNew = before is null ? now.InstanceCount <= 1 : before.Runs.FirstOrDefault()?.Token != last.Token;
+        if (isNew && state.IsEnded(last.Token))
+            JobLog.EndNotTold(log, null, state.Name, DueOf(state, last), NextOf(state, now));
+        else if (isNew && !state.HasRun(last.Token))
+            _ = ReportLossAsync(jobs, state, now);
+    }
+
+    /// <summary>
+    /// Logs a lost run if this instance has the lowest name among the job's instances. The instance that executed the
+    /// run might have crashed, and every other instance sees the loss, so this rule avoids duplicate log entries.
+    /// </summary>
+    private async Task ReportLossAsync(CoordinatorJobs jobs, JobState state, JobInfo now)
+    {
+        try
+        {
+            JobDescription? job = await jobs.GetAsync(state.Name);
+            if (job is not null && job.Instances.Min(StringComparer.Ordinal) != jobs.Instance)
+                return;
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException or ObjectDisposedException)
+        {
+            // If the query fails, logging the loss twice is better than not logging it.
+        }
+        JobRunInfo lost = now.Runs[0];
+        JobLog.LostElsewhere(log, state.Name, DueOf(state, lost), lost.Instance, NextOf(state, now));
+    }
+
+    private static DateTimeOffset DueOf(JobState state, JobRunInfo run) =>
+        state.Schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs));
+
+    /// <summary>Returns a sentence for the log that says what happens to the latest lost run.</summary>
+    private static string NextOf(JobState state, JobInfo now) =>
+        now.Pending is not null || now.Run?.DueUnixMs == now.Runs[0].DueUnixMs ? "Another instance will restart the run." : state.AfterLastLoss;
+}

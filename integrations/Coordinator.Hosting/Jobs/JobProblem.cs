@@ -1,0 +1,39 @@
+using Coordinator.Contracts;
+using Coordinator.Hosting.Planning;
+
+namespace Coordinator.Hosting;
+
+/// <summary>Determines the problem, if any, that the health check reports for a job.</summary>
+internal static class JobProblem
+{
+    /// <summary>Returns a description of the job's problem, or <see langword="null"/> if it is healthy.</summary>
+    /// <param name="within">
+    /// The time that a run has to succeed, or <see langword="null"/> to allow until the next run is due.
+    /// </param>
+    /// <param name="since">
+    /// The time of the last success, or of the registration if no run has succeeded. Like <paramref name="now"/>, it
+    /// uses the leader's clock.
+    /// </param>
+    public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
+    {
+        // Report a last run that failed and will not be retried. Skip it if the job was resumed after that failure,
+        // because the operator then already knows about it.
+        if (job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && last.DueUnixMs >= job.DueAfterUnixMs)
+            return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} "
+                + $"{Describe(last)} and will not be retried.";
+        // Find the latest scheduled run that should have succeeded by now.
+        DateTimeOffset? due = within is { } time
+            ? schedule.UpTo(now - time)
+            : schedule.UpTo(now) is { } latest ? schedule.UpTo(latest.AddTicks(-1)) : null;
+        return due > since
+            ? $"No run has succeeded since {schedule.InZone(since):yyyy-MM-dd HH:mm:ss zzz}, although a run was due at {due:yyyy-MM-dd HH:mm:ss zzz}."
+            : null;
+    }
+
+    private static string Describe(JobRunInfo run) => run.Outcome switch
+    {
+        RunOutcome.Failed => $"failed ({run.Message})",
+        RunOutcome.Stopped => $"was stopped ({run.Message})",
+        _ => $"was lost on instance {run.Instance}",
+    };
+}

@@ -1,0 +1,43 @@
+using System.Diagnostics;
+
+namespace Coordinator.Testing.Clock;
+
+/// <summary>
+/// Detects a test that hangs because it waits for simulated time that nothing is advancing. It reports such a test
+/// after a long period without any activity.
+/// </summary>
+internal sealed class StallDetector : IDisposable
+{
+    private const int LooksPerTimeout = 4;
+
+    private readonly Activity _activity;
+    private readonly TimeDriver _driver;
+    private readonly Action _found;
+    private readonly Timer? _timer;
+    private long _seen = -1;
+    private int _idleChecks;
+
+    public StallDetector(Activity activity, TimeDriver driver, TimeSpan timeout, Action found)
+    {
+        (_activity, _driver, _found) = (activity, driver, found);
+        if (timeout == Timeout.InfiniteTimeSpan)
+            return;
+        // The timer must not capture the test's execution context.
+        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
+        _timer = new Timer(_ => Look(), null, timeout / LooksPerTimeout, timeout / LooksPerTimeout);
+    }
+
+    public void Dispose() => _timer?.Dispose();
+
+    private void Look()
+    {
+        long version = _activity.Version;
+        bool isNews = version != _seen || _driver.IsAdvancing || Debugger.IsAttached;
+        _seen = version;
+        _idleChecks = isNews ? 0 : _idleChecks + 1;
+        if (_idleChecks < LooksPerTimeout)
+            return;
+        _idleChecks = 0;
+        _found();
+    }
+}

@@ -1,0 +1,67 @@
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+using Coordinator.Replica;
+using Coordinator.Replica.State;
+using Coordinator.Simulation.Clients;
+using Coordinator.Simulation.Cluster;
+
+namespace Coordinator.Simulation.Invariants;
+
+/// <summary>
+/// Checks that a client with a live session is notified when one of its grants is revoked or it is asked to release
+/// one, and that it receives no false notifications. A session watch must report such an event immediately, and not
+/// only with its next progress notification.
+/// </summary>
+internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
+{
+    protected override string Name => "holders are notified";
+
+    public override void AfterTurn(PeerProcess process, ReplicaEffects effects)
+    {
+        foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
+        {
+            if (ticket.Watch.Session is not { } observed || page.Error != ErrorCode.Ok || page.Session is not null)
+                continue;
+            long notice = process.Machine!.State.Sessions.Find(observed.SessionId)?.NoticeIndex ?? long.MaxValue;
+            Require(notice <= observed.SeenNotice, () => $"peer {process.Peer} did not report notice {notice} of session {observed.SessionId}");
+        }
+    }
+
+    public override void HoldingLost(LibraryClient client, Holding holding) => Require(
+        holding.Lifetime is not null || holding.ReleaseAt != TimeSpan.MaxValue || PartsOf(holding).Any(part => part is null),
+        () => $"client {client.Number} was notified that {Describe(holding)} is lost, but still holds it");
+
+    public override void ReleaseAsked(LibraryClient client, Holding holding) => Require(
+        PartsOf(holding).Any(part => part is null or { IsAsked: true }),
+        () => $"client {client.Number} was asked to release {Describe(holding)}, but the log has no such request");
+
+    public override string? FindMissingNotification(World world)
+    {
+        foreach (LibraryClient client in world.Clients.OfType<LibraryClient>())
+        {
+            foreach (Holding holding in client.Holdings)
+            {
+                if (PartsOf(holding).Any(part => part is null))
+                    return $"client {client.Number} was not notified that {Describe(holding)} has ended";
+                if (!holding.IsReleaseRequested && PartsOf(holding).Any(part => part!.IsAsked))
+                    return $"client {client.Number} was not notified of the request to release {Describe(holding)}";
+            }
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// Returns the model's record for each resource of a client's grant, or <see langword="null"/> for a resource that
+    /// is no longer held.
+    /// </summary>
+    /// <remarks>
+    /// Below <see cref="FeatureLevels.HoldsApart"/>, semaphore grants are matched by fencing token only, because a
+    /// release can end a different grant with the same token.
+    /// </remarks>
+    private IEnumerable<ObservedClaim?> PartsOf(Holding holding) => holding.Request.Names.Select(name =>
+        ledger.View(holding.Request.Kind, name).Holders.Find(held => held.SessionId == holding.Session.Id && held.Token == holding.Token
+            && (!holding.Request.IsCounted || held.RequestId == holding.RequestId || ledger.Level < FeatureLevels.HoldsApart)));
+
+    private static string Describe(Holding holding) =>
+        $"{holding.Request.Kind} {string.Join(' ', holding.Request.Names)} with token {holding.Token} in session {holding.Session.Id}";
+}
