@@ -8,19 +8,19 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Implements <see cref="IPeerHost"/> for the Orleans host, where a location is a database. The leader's silo can reach
-/// every database, so it creates and deletes peers directly.
+/// Implements <see cref="IPeerHost"/> for the Orleans host, where the storage location of a peer is a database. The
+/// leader's silo can reach every database, so it creates and deletes peers directly.
 /// </summary>
 internal sealed partial class OrleansGroup : IPeerHost
 {
     /// <summary>How long the result of checking whether a database contains a peer is cached.</summary>
-    private static readonly TimeSpan Believed = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PresenceCacheDuration = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<PeerId, (long At, bool IsGone)> _gone = [];
 
     /// <summary>
-    /// The peers that are known to have left. They are cached because no silo can report departures during a leader
-    /// change.
+    /// The peers that are known to have left the group. They are cached because no silo reports which peers have left
+    /// while a new leader is being elected.
     /// </summary>
     private readonly ConcurrentDictionary<PeerId, bool> _left = [];
 
@@ -63,21 +63,21 @@ internal sealed partial class OrleansGroup : IPeerHost
     public ClusterAnswer? WhyUnusable(string location)
     {
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
+            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the database for the new peer in \"silo\".");
         if (!_silo.Locations.IsShared && !_silo.Locations.Databases.Contains(location))
         {
-            return PeerAdministrator.Refused(
+            return PeerAdministrator.Rejected(
                 ErrorCode.SiloNotFound, $"Database {location} is not listed in Coordinator:Orleans:Databases on the leader's silo {_silo.Owner}.");
         }
         return _silo.DatabaseAt(location) is null
-            ? PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
+            ? PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable or has not been read yet.")
             : null;
     }
 
     public async Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {
         if (_silo.DatabaseAt(location) is not { } database)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
+            return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Database {location} is unreachable.");
         var maker = new PeerMaker(new DatabaseStorageLocation(this, _silo, location, database), _log);
         PeerMade made = await MakeInTimeAsync(maker, id, purpose, cancellationToken);
         if (_silo.Locations.IsShared && made.PeerId != 0)
@@ -99,14 +99,15 @@ internal sealed partial class OrleansGroup : IPeerHost
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return PeerMaker.Refused(
-                ErrorCode.OutcomeUnknown, "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
+            return PeerMaker.Rejected(
+                ErrorCode.OutcomeUnknown,
+                "A database, possibly that of the grain directory, is not responding. The peer may or may not have been created. It is safe to retry.");
         }
     }
 
     public async ValueTask<bool?> IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
-        if (_gone.TryGetValue(peer.Id, out (long At, bool IsGone) known) && Time.GetElapsedTime(known.At) < Believed)
+        if (_gone.TryGetValue(peer.Id, out (long At, bool IsGone) known) && Time.GetElapsedTime(known.At) < PresenceCacheDuration)
             return known.IsGone;
         if (_silo.DatabaseAt(peer.Silo) is not { } database)
             return null;
@@ -123,7 +124,8 @@ internal sealed partial class OrleansGroup : IPeerHost
     }
 
     /// <summary>
-    /// Describes a member that no silo reports. Only the leader's silo checks the databases for such members.
+    /// Describes a member for which no silo reports a status. Only the leader's silo checks whether such a member is
+    /// still in its database.
     /// </summary>
     public AbsentPeer DescribeAbsent(MemberFact member)
     {
@@ -142,7 +144,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             await hosted.LeaveAsync(PeerLoop.HasLeft);
         if (hasLeft)
             Forget(peer.Peer);
-        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.Witness, _log, cancellationToken);
+        await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, _silo.DurabilityMarker, _log, cancellationToken);
     }
 
     /// <summary>Updates the known peers and their locations from the membership.</summary>
@@ -154,7 +156,8 @@ internal sealed partial class OrleansGroup : IPeerHost
         {
             if (FindHosted(left) is not { } hosted)
                 Forget(left);
-            // The reconciler stops a peer that is still running, after deleting its rows.
+            // Deactivate the grain only if its peer is not running. A running peer is stopped by the
+            // MembershipReconciler after its rows have been deleted.
             else if (hosted.Loop is null)
                 _ = Task.Run(() => hosted.LeaveAsync(PeerLoop.HasLeft));
         }
@@ -173,7 +176,7 @@ internal sealed partial class OrleansGroup : IPeerHost
             _others.Forget(location);
             _others.List(Members());
         }
-        // Another peer may be stored at the same location.
+        // Publish the location's status again, because another peer may still be stored there.
         Publish(location);
     }
 

@@ -12,16 +12,16 @@ namespace Coordinator.Grains;
 internal sealed partial class OrleansGroup
 {
     /// <summary>
-    /// How long a leader can go unreported before its quiesced followers forget it. A new leader is reported within one
-    /// or two polling rounds.
+    /// How long idle followers keep their leader although no silo reports that leader. A new leader is reported within
+    /// one or two polling intervals.
     /// </summary>
-    private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxUnheard = TimeSpan.FromSeconds(1);
 
     private readonly Lock _publishing = new();
     private readonly Dictionary<PeerId, RemotePeer> _remotePeers = [];
     private PeerId _unheard;
     private long _unheardSince;
-    private int _toldLevel;
+    private int _reportedLevel;
 
     /// <summary>Whether all peers of the group are running and one of them is the leader.</summary>
     public bool AllRun => Hosted.View().IsCalm;
@@ -31,7 +31,7 @@ internal sealed partial class OrleansGroup
     /// value is kept while no peer responds. Otherwise, peers could be placed on a silo with an older version during
     /// that time.
     /// </summary>
-    public int FeatureLevel => Math.Max(Volatile.Read(ref _toldLevel), Hosted.View().FeatureLevel);
+    public int FeatureLevel => Math.Max(Volatile.Read(ref _reportedLevel), Hosted.View().FeatureLevel);
 
     /// <summary>Returns whether another silo reports that it runs the peer.</summary>
     public bool RunsElsewhere(PeerId peer)
@@ -50,28 +50,28 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>Records the latest report of a peer on another silo. Does not block.</summary>
-    /// <param name="told">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
-    public void UpdateRemotePeer(PeerId peer, RemotePeer? told)
+    /// <param name="reported">The report, or <see langword="null"/> if no reachable silo reports the peer.</param>
+    public void UpdateRemotePeer(PeerId peer, RemotePeer? reported)
     {
         lock (_publishing)
         {
-            if (Equals(_remotePeers.GetValueOrDefault(peer), told))
+            if (Equals(_remotePeers.GetValueOrDefault(peer), reported))
                 return;
-            if (told is null)
+            if (reported is null)
                 _remotePeers.Remove(peer);
             else
-                (_remotePeers[peer], _toldLevel) = (told, Math.Max(_toldLevel, told.Fact.FeatureLevel));
+                (_remotePeers[peer], _reportedLevel) = (reported, Math.Max(_reportedLevel, reported.Fact.FeatureLevel));
         }
         Hosted.Changed();
         Publish(peer);
-        if (told is null)
+        if (reported is null)
             Lost(peer);
         Gateway.LeadershipChanged();
     }
 
     /// <summary>
-    /// Handles a peer that is no longer reported. If it was the leader and is still alive, its followers campaign
-    /// unsuccessfully and then find it again.
+    /// Handles a peer that no silo reports any longer. If it was the leader, its local followers start an election. If
+    /// that leader is in fact alive, the election fails and the followers resume following it.
     /// </summary>
     private void Lost(PeerId peer)
     {
@@ -83,7 +83,7 @@ internal sealed partial class OrleansGroup
         }
     }
 
-    /// <summary>Marks the local peers as stopping, so that no more leaderships are transferred to them.</summary>
+    /// <summary>Marks the local peers as stopping, so that leadership is no longer transferred to them.</summary>
     public void PublishStopping()
     {
         foreach (HostedPeer hosted in HostedPeers)
@@ -91,24 +91,28 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Makes quiesced local followers forget a leader that no silo reports (rule 24). They expect no heartbeats, and
-    /// this host has no link that closes when the leader's silo fails. If the leader is still alive, they campaign
-    /// unsuccessfully and then find it again. Call this method periodically, and not concurrently.
+    /// Makes idle (quiesced) local followers forget a leader that no silo reports (safety rule 24). Call this method
+    /// periodically, and not concurrently.
     /// </summary>
+    /// <remarks>
+    /// Idle followers expect no heartbeats, and the Orleans host has no connection that closes when the leader's silo
+    /// fails, so they would not notice the failure otherwise. If the leader is in fact alive, their election fails and
+    /// they resume following it.
+    /// </remarks>
     public void LookForLeader()
     {
         PeerId missing = default;
         foreach (PeerLoop peer in Peers)
         {
             if (peer.Status is { IsQuiesced: true, Leader.IsNone: false } status && status.Leader != peer.Peer
-                && !IsHeardToLead(status.Leader, status.Term))
+                && !IsReportedLeader(status.Leader, status.Term))
             {
                 missing = status.Leader;
             }
         }
         if (missing != _unheard)
             (_unheard, _unheardSince) = (missing, Time.GetTimestamp());
-        if (missing.IsNone || Time.GetElapsedTime(_unheardSince) < UnheardMax)
+        if (missing.IsNone || Time.GetElapsedTime(_unheardSince) < MaxUnheard)
             return;
         _unheard = default;
         foreach (PeerLoop peer in Peers)
@@ -128,7 +132,7 @@ internal sealed partial class OrleansGroup
 
     /// <summary>
     /// Transfers leadership if the leader is local, and stops the peers. Call this method while the other peers are
-    /// still reachable (rule 26).
+    /// still reachable (safety rule 26).
     /// </summary>
     public async Task StopPeersAsync()
     {
@@ -136,7 +140,7 @@ internal sealed partial class OrleansGroup
         await Task.WhenAll(HostedPeers.Select(hosted => hosted.DisposeAsync().AsTask()));
     }
 
-    private bool IsHeardToLead(PeerId leader, Term term)
+    private bool IsReportedLeader(PeerId leader, Term term)
     {
         if (FindHosted(leader)?.Loop is { } here)
             return here.Status is { Service: ServiceState.Running, Role: RaftState.Leader };
@@ -176,17 +180,18 @@ internal sealed partial class OrleansGroup
         lock (_publishing)
         {
             IReadOnlyList<PeerId> there = _silo.Locations.PeersAt(Group, location);
-            RemotePeer[] told = [.. there.Where(one => !_hostedPeers.ContainsKey(one))
+            RemotePeer[] reported = [.. there.Where(one => !_hostedPeers.ContainsKey(one))
                 .Select(one => _remotePeers.GetValueOrDefault(one)).OfType<RemotePeer>()];
-            bool isStopping = told.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
+            bool isStopping = reported.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
             if (there.Count > 0 && !_others.IsListed(location))
                 _others.List(Members());
-            _others.Update(location, new SiloFacts { Stopping = isStopping }, [.. told.Select(one => one.Fact)]);
+            _others.Update(location, new SiloFacts { Stopping = isStopping }, [.. reported.Select(one => one.Fact)]);
         }
     }
 
     /// <summary>
-    /// Returns the peer that receives requests for the location, which is the leader if it is stored there.
+    /// Returns the peer to which requests for a storage location are forwarded. This is the leader if it is stored
+    /// there, or otherwise the first peer at that location.
     /// </summary>
     private PeerId PeerAt(string location)
     {
@@ -195,22 +200,24 @@ internal sealed partial class OrleansGroup
         {
             foreach (PeerId peer in _silo.Locations.PeersAt(Group, location))
             {
-                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } told && PeerStatusReport.Leads(told.Fact)))
+                if (found.IsNone || (_remotePeers.GetValueOrDefault(peer) is { } reported && PeerStatusReport.Leads(reported.Fact)))
                     found = peer;
             }
         }
         return found;
     }
 
-    /// <summary>Forwards a request without retrying, because a failed call may have been executed (rule 15).</summary>
+    /// <summary>
+    /// Forwards a request without retrying, because a failed call may have been executed (safety rule 15).
+    /// </summary>
     private async Task<ForwardedAnswer> ForwardAsync(string location, ForwardedRequest request, CancellationToken abandoned)
     {
         try
         {
             IRaftPeerGrain leader = _silo.GrainOf(new(Group, PeerAt(location)));
-            byte[] answer = await _silo.Forwarded.SendAsync(
+            byte[] response = await _silo.Forwarded.SendAsync(
                 request, (numbered, ended) => leader.AskAsync(numbered.ToByteArray(), ended), abandoned);
-            return ForwardedAnswer.Parser.ParseFrom(answer);
+            return ForwardedAnswer.Parser.ParseFrom(response);
         }
         catch (Exception e) when (!abandoned.IsCancellationRequested)
         {

@@ -147,7 +147,8 @@ async Task ReportAsync()
             // A misfire reports the time at which it was detected as its due time. Map it to the preceding scheduled
             // time.
             DateTimeOffset due = Minute(reader.GetFieldValue<DateTimeOffset>(1).AddSeconds(-job)).AddSeconds(job);
-            runs.Add(new Run(job, due, reader.GetString(2), reader.GetBoolean(3), reader.GetFieldValue<DateTimeOffset>(4), reader.IsDBNull(5) ? null : reader.GetFieldValue<DateTimeOffset>(5)));
+            runs.Add(new Run(job, due, reader.GetString(2), reader.GetBoolean(3), reader.GetFieldValue<DateTimeOffset>(4),
+                reader.IsDBNull(5) ? null : reader.GetFieldValue<DateTimeOffset>(5)));
         }
     }
     await using (NpgsqlCommand command = new("select node, began, ended from quartz_stall", connection))
@@ -163,7 +164,8 @@ async Task ReportAsync()
         for (int job = 0; job < Jobs; job++, times++)
         {
             Run[] starts = [.. byDue[(job, minute.AddSeconds(job))]];
-            // Expect one start, plus one for each start that was lost with its node if the job requests recovery.
+            // Expect one start. If the job requests recovery, expect one more for each start whose node was killed or
+            // paused during the run.
             int wanted = 1 + (job % 2 == 0 ? starts.Count(IsLost) : 0);
             never += starts.Length == 0 ? 1 : 0;
             once += starts.Length == 1 ? 1 : 0;
@@ -183,14 +185,15 @@ async Task ReportAsync()
 }
 
 // Allow one extra second, because Quartz.NET needs a moment to record the end of a run.
-bool IsLost(Run run) => losses.Exists(loss => loss.Node == run.Node && loss.Until >= run.Began && loss.From <= run.Began + Work.Duration + TimeSpan.FromSeconds(1));
+bool IsLost(Run run) =>
+    losses.Exists(loss => loss.Node == run.Node && loss.Until >= run.Began && loss.From <= run.Began + Work.Duration + TimeSpan.FromSeconds(1));
 
 internal sealed record Run(int Job, DateTimeOffset Due, string Node, bool IsAgain, DateTimeOffset Began, DateTimeOffset? Ended);
 
 /// <summary>A period in which a node was killed or paused.</summary>
 internal sealed record Loss(string Node, DateTimeOffset From, DateTimeOffset Until);
 
-/// <summary>The clock of a machine whose time is offset.</summary>
+/// <summary>A time provider that simulates a machine whose clock is ahead or behind by a fixed offset.</summary>
 internal sealed class ShiftedTime(TimeSpan ahead) : TimeProvider
 {
     public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + ahead;
@@ -207,7 +210,8 @@ internal sealed class Work : IJob
 
     public async ValueTask Execute(IJobExecutionContext context, CancellationToken cancellationToken = default)
     {
-        DateTimeOffset due = context.Recovering && context.MergedJobDataMap.TryGetValue(SchedulerConstants.FailedJobOriginalTriggerScheduledFireTime, out object? original)
+        DateTimeOffset due = context.Recovering
+            && context.MergedJobDataMap.TryGetValue(SchedulerConstants.FailedJobOriginalTriggerScheduledFireTime, out object? original)
             ? ParseTime(original)
             : context.ScheduledFireTimeUtc ?? context.FireTimeUtc;
         string id = Guid.NewGuid().ToString();

@@ -15,8 +15,10 @@ public partial class CoordinatorConfiguration
     internal async Task<int> CountGroupsAsync(CancellationToken cancellationToken) =>
         await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Sends an instance's report, or lists the instances that have reported.</summary>
-    /// <param name="prefix">The prefix that selects the group to query.</param>
+    /// <summary>
+    /// Sends a request that either reports the status of an application instance or lists the reports of all instances.
+    /// </summary>
+    /// <param name="prefix">The key prefix that determines which Raft group receives the request.</param>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<InstanceReports> AskAboutInstancesAsync(string prefix, ClusterRequest request, CancellationToken cancellationToken)
     {
@@ -24,19 +26,19 @@ public partial class CoordinatorConfiguration
         int groups = await _groups.CountAsync(cancellationToken).ConfigureAwait(false);
         if (scope.In(groups) is not { } group)
         {
-            (ErrorCode code, string message) = scope.Refusal(groups);
-            throw Refusal.Of(code, message);
+            (ErrorCode code, string message) = scope.Rejection(groups);
+            throw Rejection.Of(code, message);
         }
         request.Group = group;
         Completion completion = await _groups.RunOnAnyAsync(new ClusterOperation(request), cancellationToken).ConfigureAwait(false);
-        return ReportsOf(((Completion.Administered)completion).Answer);
+        return ReportsOf(((Completion.Administered)completion).Response);
     }
 
     /// <summary>Extracts the instance reports from a cluster response.</summary>
     /// <exception cref="CoordinatorException">
     /// The request was rejected, or the server runs an older version that does not support instance reports.
     /// </exception>
-    internal static InstanceReports ReportsOf(ClusterAnswer answer) => answer.Error == ErrorCode.Ok
-        ? answer.Instances ?? throw Refusal.Of(ErrorCode.MemberNotUpgraded, "")
-        : throw Refusal.Of(answer.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : answer.Error, answer.Message);
+    internal static InstanceReports ReportsOf(ClusterAnswer response) => response.Error == ErrorCode.Ok
+        ? response.Instances ?? throw Rejection.Of(ErrorCode.MemberNotUpgraded, "")
+        : throw Rejection.Of(response.Error == ErrorCode.InvalidRequest ? ErrorCode.MemberNotUpgraded : response.Error, response.Message);
 }

@@ -7,18 +7,18 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The client of one group. It submits requests to the loop and converts completions into results and exceptions. This
-/// class is thread-safe.
+/// The part of the client that communicates with one Raft group. It submits requests to the <see cref="ClientLoop"/>
+/// and converts their outcomes into results and exceptions. This class is thread-safe.
 /// </summary>
 internal sealed class ClientRuntime : IAsyncDisposable
 {
-    private readonly int _openCallsMax;
+    private readonly int _maxOpenCalls;
     private readonly IClientPlatform? _platform;
     private int _openCalls;
 
     public ClientRuntime(ClientGroups groups, int group)
     {
-        _openCallsMax = groups.Options.OpenRequestsMax;
+        _maxOpenCalls = groups.Options.OpenRequestsMax;
         _platform = groups.Options.Platform;
         Loop = new ClientLoop(groups, group, groups.Clock);
         Loop.Start();
@@ -26,21 +26,24 @@ internal sealed class ClientRuntime : IAsyncDisposable
 
     public ClientLoop Loop { get; }
 
-    /// <summary>The test platform, or <see langword="null"/> for the real machine.</summary>
+    /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
     public IClientPlatform? Platform => _platform;
 
     public long? SessionId => Loop.SessionId;
 
     /// <summary>Runs an operation.</summary>
-    /// <returns>The completion if it carries a response. Other completions are thrown as exceptions.</returns>
+    /// <returns>
+    /// The result, if the cluster responded. A timeout, cancellation or other failure is thrown as an exception.
+    /// </returns>
     public async Task<Completion> RunAsync(Operation operation, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         try
         {
-            // Reject excess calls here so that they cannot accumulate in the inbox. The machine limits acquires itself,
-            // because only it knows which of them count.
-            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _openCallsMax && !operation.IsAlwaysLetIn)
+            // Reject calls above the limit on open requests here, so that they cannot accumulate in the loop's queue.
+            // Acquire requests are limited by the state machine instead, because only the state machine knows which of
+            // them count toward the limit.
+            if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
                 throw TooMany();
             Activity? span = ClientSpans.Begin(operation);
             Completion? completion = null;
@@ -72,14 +75,14 @@ internal sealed class ClientRuntime : IAsyncDisposable
         StreamCall call = new(stream);
         try
         {
-            if (Interlocked.Increment(ref _openCalls) > _openCallsMax)
+            if (Interlocked.Increment(ref _openCalls) > _maxOpenCalls)
                 throw TooMany();
             Loop.Post(new LoopInput(LoopInputKind.Submit, call));
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
-                // An item is consumed only when the consumer requests the next one. The Waits input reports the last
-                // item.
+                // A stream item counts as consumed only when the consumer requests the next one. The last item read is
+                // reported to the loop by the Waits input below.
                 StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {
@@ -103,7 +106,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
     }
 
     /// <summary>
-    /// Releases a grant. The task completes when the release is confirmed, needs no confirmation, or times out.
+    /// Releases a lock or other grant. The task completes when the cluster confirms the release, when no confirmation
+    /// is needed, or when the wait times out.
     /// </summary>
     public Task ReleaseAsync(Holding holding) => FinishAsync(new ReleaseOperation(holding));
 
@@ -142,26 +146,27 @@ internal sealed class ClientRuntime : IAsyncDisposable
             },
             null);
 
-    private void Post(PendingCall call, LoopInput input) => (call.PassedOnTo ?? Loop).Post(input);
+    private void Post(PendingCall call, LoopInput input) => (call.ForwardedTo ?? Loop).Post(input);
 
     /// <summary>
-    /// Returns the exception for a failed completion, or <see langword="null"/> if the completion carries a response.
+    /// Returns the exception to throw for a failed operation, or <see langword="null"/> if the operation completed with
+    /// a response from the cluster.
     /// </summary>
     private Exception? Problem(Completion completion, CancellationToken cancellationToken) => completion switch
     {
         Completion.Cancelled => new OperationCanceledException(cancellationToken),
         Completion.Stopped => Disposed(),
-        Completion.TimedOut(var message, var refusal) => new CoordinatorTimeoutException(message) { Refusal = refusal },
+        Completion.TimedOut(var message, var rejection) => new CoordinatorTimeoutException(message) { Refusal = rejection },
         Completion.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
-        Completion.Refused { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
-        Completion.Refused(var code, var message, var quota) => Refusal.Of(code, message, quota: quota),
+        Completion.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
+        Completion.Rejected(var code, var message, var quota) => Rejection.Of(code, message, quota: quota),
         Completion.StreamEnded(var code, var message, var compactedRevision, var quota) =>
-            Refusal.Of(code, message, compactedRevision, quota),
+            Rejection.Of(code, message, compactedRevision, quota),
         _ => null,
     };
 
     private TooManyOpenRequestsException TooMany() =>
-        new($"The client has reached its limit of {_openCallsMax} open requests. Reduce the concurrency or increase OpenRequestsMax.");
+        new($"The client has reached its limit of {_maxOpenCalls} open requests. Reduce the concurrency or increase OpenRequestsMax.");
 
     private static ObjectDisposedException Disposed() => new(nameof(CoordinatorClient));
 }

@@ -4,27 +4,29 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Owns the LostToken of a session, grant or lease and monitors its deadline. Monitoring depends neither on the thread
-/// pool nor on the client loop, which a logger can block. A grant is lost when its session is lost. Invariant: a lost
-/// monitor never becomes valid again. This class is thread-safe.
+/// Owns the LostToken of a session, lock or lease (the subject) and cancels the token when the subject's deadline
+/// passes. Monitoring depends neither on the thread pool nor on the client loop, which a logger can block. A lock is
+/// lost when its session is lost. Invariant: a lost subject never becomes valid again. This class is thread-safe.
 /// </summary>
 internal sealed class LossMonitor : IDisposable
 {
-    // Longer than the time that the cluster is ever given to confirm a session that is in doubt.
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(2);
+    // The maximum time that a caller blocks while the client checks whether the session is still valid after a wall
+    // clock jump. It is longer than the time that the client allows the cluster for that check.
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     private readonly LossMonitor? _session;
     private readonly ClientClock _clock;
     private readonly TimeSpan _checkInterval;
-    private readonly Action<LossMonitor, bool> _tell;
+    private readonly Action<LossMonitor, bool> _report;
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _releaseRequested;
 
-    // Signals the grants that end with this session. It is separate from LostToken, whose user callbacks can block.
+    // Canceled when this session is lost, to notify the monitors of the session's locks. It is separate from LostToken
+    // because user callbacks on LostToken can block.
     private readonly CancellationTokenSource? _dependents;
     private readonly CancellationTokenRegistration _withSession;
-    private CancellationTokenSource? _lostApart;
-    private bool _isToldApart;
+    private CancellationTokenSource? _isolatedLost;
+    private bool _isIsolatedCanceled;
     private readonly Lock _gate = new();
     private ITimer? _timer;
     private bool _isWatched;
@@ -33,26 +35,28 @@ internal sealed class LossMonitor : IDisposable
     private volatile string? _releaseReason;
     private int _isLost;
 
-    /// <summary>Creates a monitor and starts watching its deadline.</summary>
+    /// <summary>
+    /// Creates a monitor and starts watching the deadline of the session, lock or lease in <paramref name="subject"/>.
+    /// </summary>
     /// <param name="lifetime">
     /// The lifetime of the subject, or <see langword="null"/> if it lasts as long as the session.
     /// </param>
     /// <param name="session">
     /// The monitor of the owning session, or <see langword="null"/> if the subject has no session.
     /// </param>
-    /// <param name="tell">
+    /// <param name="report">
     /// Called with <see langword="true"/> when the subject is lost, or with <see langword="false"/> when a caller needs
     /// to know immediately whether it is lost.
     /// </param>
     public LossMonitor(
         object subject, SessionLifetime? lifetime, LossMonitor? session, TimeSpan checkInterval, ClientClock clock,
-        Action<LossMonitor, bool> tell)
+        Action<LossMonitor, bool> report)
     {
         Subject = subject;
         _session = session;
         _clock = clock;
         _checkInterval = checkInterval;
-        _tell = tell;
+        _report = report;
         _lost = NewToken();
         _releaseRequested = NewToken();
         _dependents = session is null ? new CancellationTokenSource() : null;
@@ -74,7 +78,10 @@ internal sealed class LossMonitor : IDisposable
 
     public CancellationToken ReleaseRequested => _releaseRequested.Token;
 
-    /// <summary>The reason for the release request, or <see langword="null"/> if no release was requested.</summary>
+    /// <summary>
+    /// The reason why the holder was requested to release the lock, or <see langword="null"/> if no release was
+    /// requested.
+    /// </summary>
     public string? ReleaseReason => _releaseReason;
 
     private bool IsLost => Volatile.Read(ref _isLost) != 0;
@@ -82,15 +89,15 @@ internal sealed class LossMonitor : IDisposable
     private bool IsInDoubt => !IsLost && _clock.Now() is var now && Remaining(now) <= TimeSpan.Zero && LossDueIn(now) > TimeSpan.Zero;
 
     /// <summary>
-    /// Returns the LostToken, which is already canceled if the deadline has passed, even if no thread has noticed that
-    /// yet. If the cluster must confirm the session first, this method blocks briefly for the response. Never call it
-    /// on the client's own threads.
+    /// Returns the LostToken after checking the deadline, so that the token is already canceled if the deadline has
+    /// passed. If a wall clock jump has made the state of the session uncertain, this method blocks briefly until the
+    /// cluster responds. Never call it on the client's own threads.
     /// </summary>
     public CancellationToken CheckedLostToken()
     {
         Check();
         if (IsInDoubt)
-            AwaitAnswer();
+            AwaitResponse();
         AwaitToken();
         return _lost.Token;
     }
@@ -99,25 +106,30 @@ internal sealed class LossMonitor : IDisposable
     /// A token that is canceled together with LostToken but on a separate thread, so that blocking LostToken callbacks
     /// cannot delay it.
     /// </summary>
-    public CancellationToken LostApart
+    public CancellationToken IsolatedLostToken
     {
         get
         {
             lock (_gate)
-                _lostApart ??= NewToken();
-            TellApart();
-            return _lostApart.Token;
+                _isolatedLost ??= NewToken();
+            CancelIsolatedToken();
+            return _isolatedLost.Token;
         }
     }
 
-    /// <summary>Returns whether the subject is known to be lost, without waiting for the cluster.</summary>
+    /// <summary>
+    /// Returns whether the monitored session, lock or lease is known to be lost, without waiting for the cluster.
+    /// </summary>
     public bool IsKnownLost()
     {
         Check();
         return IsLost;
     }
 
-    /// <summary>If the subject is lost, waits until its token is canceled.</summary>
+    /// <summary>
+    /// Waits until the LostToken is canceled if the monitored session, lock or lease is lost. Otherwise, returns
+    /// immediately.
+    /// </summary>
     public void AwaitToken()
     {
         if (IsLost)
@@ -139,8 +151,8 @@ internal sealed class LossMonitor : IDisposable
             if (lifetime is null || _isDisposed)
                 return;
             _isWatched = true;
-            // Check periodically instead of once at the deadline. Timers stop while the machine sleeps, but the clocks
-            // continue.
+            // Check the deadline periodically instead of setting one timer for it. Timers stop while the machine
+            // sleeps, so a single timer would fire too late.
             if (_clock.IsSystem)
             {
                 DeadlineThreads.OfProcess.Watch(this);
@@ -154,16 +166,16 @@ internal sealed class LossMonitor : IDisposable
     }
 
     /// <summary>
-    /// Marks the subject as lost and schedules the cancellation of its token. User callbacks run on another thread and
-    /// do not block the caller. See <see cref="AwaitToken"/>.
+    /// Marks the monitored session, lock or lease as lost and schedules the cancellation of its LostToken. User
+    /// callbacks run on another thread and do not block the caller. See <see cref="AwaitToken"/>.
     /// </summary>
     public void Lose()
     {
         if (Interlocked.Exchange(ref _isLost, 1) != 0)
             return;
-        // Notify the grants first, because application code is running under them.
+        // Mark the session's locks as lost first, because application code is running under their protection.
         _dependents?.Cancel();
-        TellApart();
+        CancelIsolatedToken();
         _clock.Platform?.BeginCancelling(_lost.Token);
         DeadlineThreads.OfProcess.Cancel(_lost);
         StopTimer();
@@ -181,7 +193,8 @@ internal sealed class LossMonitor : IDisposable
     }
 
     /// <summary>
-    /// Stops monitoring after a release. The token remains usable, because a handle can return it at any time.
+    /// Stops monitoring after the lock or lease is released. The LostToken remains usable, because the application can
+    /// still read it from the handle.
     /// </summary>
     public void Dispose()
     {
@@ -189,16 +202,16 @@ internal sealed class LossMonitor : IDisposable
         StopTimer();
     }
 
-    private void TellApart()
+    private void CancelIsolatedToken()
     {
         lock (_gate)
         {
-            if (_lostApart is null || !IsLost || _isToldApart)
+            if (_isolatedLost is null || !IsLost || _isIsolatedCanceled)
                 return;
-            _isToldApart = true;
+            _isIsolatedCanceled = true;
         }
-        _clock.Platform?.BeginCancelling(_lostApart.Token);
-        DeadlineThreads.OfProcess.Cancel(_lostApart);
+        _clock.Platform?.BeginCancelling(_isolatedLost.Token);
+        DeadlineThreads.OfProcess.Cancel(_isolatedLost);
     }
 
     private CancellationTokenSource NewToken()
@@ -221,17 +234,17 @@ internal sealed class LossMonitor : IDisposable
         }
     }
 
-    private void AwaitAnswer()
+    private void AwaitResponse()
     {
-        _tell(this, false);
+        _report(this, false);
         // Use real time, because a test clock might not advance.
         long since = Stopwatch.GetTimestamp();
         while (IsInDoubt)
         {
-            if (Stopwatch.GetElapsedTime(since) > AnswerMax)
+            if (Stopwatch.GetElapsedTime(since) > MaxResponse)
             {
                 Lose();
-                _tell(this, true);
+                _report(this, true);
                 return;
             }
             Thread.Sleep(1);
@@ -251,13 +264,13 @@ internal sealed class LossMonitor : IDisposable
         return IsLost && shorter > TimeSpan.Zero ? TimeSpan.Zero : shorter;
     }
 
-    /// <summary>Marks the subject as lost if its deadline has passed.</summary>
+    /// <summary>Marks the monitored session, lock or lease as lost if its deadline has passed.</summary>
     public void Check()
     {
         _session?.Check();
         if (IsLost || LossDueIn(_clock.Now()) > TimeSpan.Zero)
             return;
         Lose();
-        _tell(this, true);
+        _report(this, true);
     }
 }

@@ -3,12 +3,14 @@ using System.Diagnostics;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Runs a prerequisite of a connection that can take longer than one connection attempt. The work continues when its
-/// attempt is aborted, and the next attempt uses the result. This class is thread-safe and runs only on its callers'
-/// threads.
+/// Runs a preparation step for a connection, such as a DNS lookup, that can take longer than one connection attempt.
+/// The step continues if the attempt is aborted, and the next attempt uses its result. This class is thread-safe and
+/// runs only on its callers' threads.
 /// </summary>
-/// <param name="ageMax">The age after which earlier work is ignored and the work is started again.</param>
-internal sealed class OngoingWork<T>(TimeSpan ageMax)
+/// <param name="maxAge">
+/// The age after which an earlier run of the step is ignored and the step is started again.
+/// </param>
+internal sealed class OngoingWork<T>(TimeSpan maxAge)
 {
     private readonly Lock _gate = new();
     private TaskCompletionSource<T>? _begun;
@@ -23,7 +25,7 @@ internal sealed class OngoingWork<T>(TimeSpan ageMax)
         }
     }
 
-    private bool IsOld => Stopwatch.GetElapsedTime(_begunAt) > ageMax;
+    private bool IsOld => Stopwatch.GetElapsedTime(_begunAt) > maxAge;
 
     /// <summary>
     /// Runs <paramref name="work"/>, unless an earlier caller's work is still running or has an unused result.

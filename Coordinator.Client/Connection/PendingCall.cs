@@ -17,13 +17,16 @@ internal class PendingCall(Operation operation)
     /// <summary>
     /// The loop of the group that the call was forwarded to, or <see langword="null"/> if it was not forwarded.
     /// </summary>
-    public ClientLoop? PassedOnTo
+    public ClientLoop? ForwardedTo
     {
         get => Volatile.Read(ref _passedOnTo);
         set => Volatile.Write(ref _passedOnTo, value);
     }
 
-    /// <summary>Whether the call is a release. See <see cref="IClientPlatform.Finishing"/>.</summary>
+    /// <summary>
+    /// Whether the call releases a lock or lease. The test platform is notified of such calls through
+    /// <see cref="IClientPlatform.Finishing"/>.
+    /// </summary>
     public bool IsFinishing { get; init; }
 
     /// <summary>Whether the caller has canceled the call, possibly before it was submitted.</summary>

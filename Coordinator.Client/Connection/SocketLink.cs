@@ -5,8 +5,9 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Performs the I/O of one connection. A dedicated thread connects and reads, and the loop thread writes. The link
-/// notifies the loop once when it is connected, and once, as its last input, when it is disconnected.
+/// Performs the I/O of one connection. A dedicated thread connects and reads, and the client loop's thread writes. This
+/// class notifies the <see cref="ClientLoop"/> once when the connection opens and once when it ends. No notification
+/// follows the disconnect.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The disposable fields hold no resources unless a wait handle is used.")]
 internal sealed class SocketLink
@@ -19,22 +20,22 @@ internal sealed class SocketLink
     private readonly Thread _reader;
     private readonly CancellationTokenSource _aborted = new();
 
-    // Bounded by the client's open requests. Each request is queued at most once, and a stream also queues what it
-    // abandoned.
+    // The queue of outgoing frames is bounded by the number of open requests, because each request is queued at most
+    // once. A watch can also queue an Abandon frame for its previous request.
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _outgoing = new();
     private readonly byte[] _message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
     private volatile IMessageSocket? _socket;
     private volatile string? _reason;
 
-    public SocketLink(int number, string endpoint, CoordinatorClientOptions options, TimeSpan silenceMax, ClientLoop loop)
+    public SocketLink(int number, string endpoint, CoordinatorClientOptions options, TimeSpan maxSilence, ClientLoop loop)
     {
         Number = number;
         _uri = ClientEndpoint.ConnectUri(endpoint);
         _loop = loop;
         _platform = options.Platform;
         _start = options.StartThread ?? (static thread => thread.UnsafeStart());
-        _dialer = new SocketDialer(options, loop.Dials, silenceMax, stalled: loop.TakeTurn, wake: loop.Wake);
+        _dialer = new SocketDialer(options, loop.Dials, maxSilence, stalled: loop.TakeTurn, wake: loop.Wake);
         _reader = new Thread(Run) { IsBackground = true, Name = "Coordinator client, reading" };
     }
 
@@ -87,7 +88,8 @@ internal sealed class SocketLink
         // Any exception ends the connection. The reader thread reports the disconnect to the loop.
         catch (Exception e)
         {
-            // Unless the client closed the connection, the server has stopped reading or is unresponsive.
+            // If the client did not close the connection itself, the server has stopped reading or is unresponsive. Try
+            // the host's other addresses first next time.
             if (_reason is null)
                 _dialer.Avoid(_uri);
             Abort(Describe(e));
@@ -96,10 +98,10 @@ internal sealed class SocketLink
     }
 
     /// <summary>
-    /// Flushes the queued frames, sends a close frame, and waits up to <paramref name="patience"/> for the server to
+    /// Flushes the queued frames, sends a close frame, and waits up to <paramref name="timeout"/> for the server to
     /// close.
     /// </summary>
-    public void Close(TimeSpan patience)
+    public void Close(TimeSpan timeout)
     {
         try
         {
@@ -108,10 +110,10 @@ internal sealed class SocketLink
                 while (Write() == TimeSpan.Zero)
                     continue;
                 socket.SendClose();
-                _reader.Join(patience);
+                _reader.Join(timeout);
             }
         }
-        // The connection ends without the close handshake.
+        // If the close handshake fails, abort the connection instead.
         catch (Exception e)
         {
             Abort(Describe(e));
@@ -152,8 +154,8 @@ internal sealed class SocketLink
             // Record the reason before the socket is closed, so that the writer's resulting error does not hide it.
             _reason ??= reason;
         }
-        // Any exception, including one from the user's ConfigureWebSocket, ends the connection. The machine decides
-        // what happens next.
+        // Any exception, including one from the user's ConfigureWebSocket callback, ends the connection. The client's
+        // state machine decides whether to reconnect.
         catch (Exception e)
         {
             reason = Describe(e);

@@ -11,16 +11,16 @@ public partial class CoordinatorJobs
     internal string Instance => _groups.Options.ClientName;
 
     /// <summary>
-    /// Returns the group of a job, waiting for the group count if necessary. Jobs in the same group are observed
-    /// together.
+    /// Returns the Raft group that stores a job, waiting for the number of groups if it is not known yet. One stream
+    /// reports the changes to all jobs in a group.
     /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>
-    /// Registers this client as an instance that can run the job with the given schedule. The session then follows the
-    /// job, even if a newer schedule has replaced this one.
+    /// Registers this client as an instance that can run the job with the given schedule. The session is then
+    /// subscribed to changes of the job, even if a newer schedule has replaced the given one.
     /// </summary>
     /// <returns>The ID of the session.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
@@ -28,18 +28,21 @@ public partial class CoordinatorJobs
     {
         Completion completion = await _groups
             .RunAsync(new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken).ConfigureAwait(false);
-        (CommandAnswer answer, long session) = (Completion.Answered)completion;
-        return answer.Result.Error switch
+        (CommandAnswer response, long session) = (Completion.Responded)completion;
+        return response.Result.Error switch
         {
             ErrorCode.Ok or ErrorCode.ScheduleReplaced => session,
-            // The request passed the client's validation, so a server that finds it invalid runs a version without
-            // jobs.
-            ErrorCode.InvalidRequest => throw Refusal.Of(ErrorCode.MemberNotUpgraded, ""),
-            _ => throw Refusal.Of(answer.Result.Error, answer.Message, quota: answer.Result.Quota),
+            // The request passed the client's validation. If a server still reports it as invalid, that server runs an
+            // older version that does not support jobs.
+            ErrorCode.InvalidRequest => throw Rejection.Of(ErrorCode.MemberNotUpgraded, ""),
+            _ => throw Rejection.Of(response.Result.Error, response.Message, quota: response.Result.Quota),
         };
     }
 
-    /// <summary>Registers a job's schedule without following the job, for a short-lived command.</summary>
+    /// <summary>
+    /// Registers a job's schedule without subscribing the session to changes of the job. This method is for a
+    /// short-lived process, such as a command-line tool.
+    /// </summary>
     /// <returns>The version of the schedule.</returns>
     /// <exception cref="CoordinatorException">
     /// The code is <see cref="ErrorCode.ScheduleReplaced"/> if a newer schedule is in effect.
@@ -50,29 +53,29 @@ public partial class CoordinatorJobs
         put.Once = true;
         CommandResult result = await _groups.ExecuteAsync(
             new WriteOperation(new Command { PutJob = put }), Scope.Of(put.Name), cancellationToken, ErrorCode.InvalidRequest).ConfigureAwait(false);
-        return result.Error == ErrorCode.Ok ? result.Token : throw Refusal.Of(ErrorCode.MemberNotUpgraded, "");
+        return result.Error == ErrorCode.Ok ? result.Token : throw Rejection.Of(ErrorCode.MemberNotUpgraded, "");
     }
 
     /// <summary>Reads a job like <see cref="GetAsync"/>, but returns the wire representation.</summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<JobInfo?> ReadAsync(string name, CancellationToken cancellationToken)
     {
-        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = PastRunsMax } };
-        QueryAnswer answer = await _groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
-        return answer.Jobs.FirstOrDefault();
+        Query query = new() { ListJobs = new ListJobs { Name = name, Runs = MaxPastRuns } };
+        QueryAnswer response = await _groups.ReadAsync(query, Scope.Of(name), cancellationToken, ErrorCode.JobNotFound).ConfigureAwait(false);
+        return response.Jobs.FirstOrDefault();
     }
 
     /// <summary>
-    /// Streams the current state of all jobs that the session follows, and then each job that changes or is no longer
-    /// followed. The stream resumes after a lost connection and fails with <see cref="ErrorCode.SessionNotFound"/> when
-    /// the session ends.
+    /// Streams the current state of all jobs that the session has registered, and then each job that changes or is no
+    /// longer registered. The stream resumes after a lost connection and fails with
+    /// <see cref="ErrorCode.SessionNotFound"/> when the session ends.
     /// </summary>
     internal IAsyncEnumerable<StreamItem.Jobs> ObserveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
         new CallerEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));
 
     /// <summary>
-    /// Starts a run unless another instance has already started it. The call cannot be canceled, because the log might
-    /// already have granted the run, which would then be lost.
+    /// Starts a job run unless another instance has already started it. The call cannot be canceled, because the
+    /// cluster might already have assigned the run to this client, and the run would then never execute.
     /// </summary>
     /// <param name="scheduledFor">The due time in the schedule's time zone.</param>
     /// <param name="attempt">The one-based attempt number.</param>

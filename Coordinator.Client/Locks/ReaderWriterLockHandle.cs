@@ -96,10 +96,11 @@ public class ReaderWriterLockHandle : HoldingHandle
         return completion is Completion.Acquired;
     }
 
-    // The grant of a cached lock outlives this handle and might belong to another caller by now.
+    // The client can cache a lock after its handle is released and give it to another caller. A released handle must
+    // therefore not change the lock.
     private void ThrowIfReleased()
     {
         if (HasReleaseStarted)
-            throw Refusal.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
+            throw Rejection.Of(ErrorCode.LockNotHeld, $"The handle of lock '{Name}' has been released. Acquire the lock again.");
     }
 }

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The callers that wait for a response. Invariants: each caller is completed exactly once, and no more requests are
-/// open than the options allow. Acquires do not count, because <see cref="LocalQueues"/> limits them by making them
-/// wait.
+/// Tracks the callers that are waiting for a response. Invariants: each caller is completed exactly once, and the
+/// number of open requests does not exceed the configured limit. Acquire requests do not count toward that limit,
+/// because <see cref="LocalQueues"/> makes excess requests wait in the client instead.
 /// </summary>
 internal sealed class Callers(MachineOptions options, EffectList effects)
 {
@@ -17,7 +17,7 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
     public bool Add(Operation operation, object caller)
     {
         operation.Caller = caller;
-        return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.IsAlwaysLetIn;
+        return operation is AcquireOperation || ++_requests <= options.OpenRequestsMax || operation.BypassesRequestLimit;
     }
 
     /// <summary>Completes the operation's caller if it is still waiting.</summary>
@@ -31,6 +31,7 @@ internal sealed class Callers(MachineOptions options, EffectList effects)
         effects.Add(new ClientEffect.Completed(caller, completion));
     }
 
-    public void RefuseForRoom(Operation operation) => Complete(operation, new Completion.Refused(
-        ErrorCode.TooManyOpenRequests, $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
+    public void RejectOverLimit(Operation operation) => Complete(operation, new Completion.Rejected(
+        ErrorCode.TooManyOpenRequests,
+        $"The client has reached its limit of {options.OpenRequestsMax} open requests. Reduce the concurrency or increase OpenRequestsMax."));
 }

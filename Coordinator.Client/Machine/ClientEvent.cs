@@ -14,20 +14,21 @@ internal abstract record ClientEvent
     /// <summary>
     /// The endpoint now belongs to a different cluster, either a restored cluster or an unrelated one.
     /// </summary>
-    public sealed record AnotherCluster(string Endpoint, string ClusterId, string Former) : ClientEvent;
+    public sealed record ClusterChangeCheck(string Endpoint, string ClusterId, string Former) : ClientEvent;
 
     /// <summary>A connection failed or could not be opened. The client reconnects when it needs a connection.</summary>
     /// <param name="IsRepeated">Whether all endpoints have been tried since the last successful response.</param>
     public sealed record NotConnected(string Endpoint, string Reason, bool IsRepeated) : ClientEvent;
 
     /// <summary>
-    /// The leader's server is unreachable from this client, which keeps its current connection and loses nothing.
+    /// The client could not connect directly to the leader's server. It continues to use its current connection, and no
+    /// session or lock is affected.
     /// </summary>
     public sealed record NotMoved(string Endpoint, string Reason) : ClientEvent;
 
     public sealed record SessionOpened(long SessionId, TimeSpan Ttl) : ClientEvent;
 
-    public sealed record SessionRefused(ErrorCode Code, string Reason) : ClientEvent;
+    public sealed record SessionRejected(ErrorCode Code, string Reason) : ClientEvent;
 
     /// <summary>A session has ended.</summary>
     /// <param name="IsStopping">
@@ -39,17 +40,20 @@ internal abstract record ClientEvent
     public sealed record SessionDoubted(long SessionId, string Reason) : ClientEvent;
 
     /// <summary>
-    /// The client temporarily receives no forced releases or release requests for the session, and will subscribe
-    /// again.
+    /// The session's subscription to notifications failed. The client is not notified of forced releases or release
+    /// requests until it subscribes again.
     /// </summary>
     public sealed record SessionNotObserved(long SessionId, ErrorCode Code, string Reason) : ClientEvent;
 
     public sealed record HoldingLost(string Name, long Token, string Reason) : ClientEvent;
 
-    /// <summary>An acquire has been waiting a long time for a lock that this same client holds.</summary>
+    /// <summary>An acquire request has been waiting a long time for a lock that this same client holds.</summary>
     public sealed record OwnHoldingAwaited(string Name, long Token, string Label) : ClientEvent;
 
-    /// <summary>An acquire has been waiting a long time for a session that is itself waiting for this client.</summary>
+    /// <summary>
+    /// An acquire request has been waiting a long time for a session that is itself waiting for this client, which
+    /// indicates a possible deadlock.
+    /// </summary>
     public sealed record CycleFound(string Name, string Cycle) : ClientEvent;
 
     public sealed record ReleaseRequested(string Name, long Token, string Reason) : ClientEvent;

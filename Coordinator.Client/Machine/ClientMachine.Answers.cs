@@ -5,7 +5,7 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles frames from the server. Duplicate, late and unknown frames are ignored.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>Handles a frame that was received on link <paramref name="number"/>.</summary>
+    /// <summary>Handles a frame that was received on the connection identified by <paramref name="number"/>.</summary>
     public void Received(int number, ServerFrame frame, ClientInstant now)
     {
         Advance(now);
@@ -15,8 +15,9 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Records that link <paramref name="number"/> last received data <paramref name="silence"/> ago. A partial frame
-    /// on a slow link also shows that the server is alive. This method does not advance the machine's clock.
+    /// Records how long ago the connection identified by <paramref name="number"/> last received data. On a slow
+    /// network, even a partial frame shows that the server is alive. This method does not advance the state machine's
+    /// clock.
     /// </summary>
     public void Heard(int number, TimeSpan silence, ClientInstant now) => _link.HearPart(number, now.Monotonic - silence);
 
@@ -28,16 +29,16 @@ internal sealed partial class ClientMachine
                 OnWelcome(frame.Welcome);
                 break;
             case ServerFrame.BodyOneofCase.Command:
-                OnCommandAnswer(frame.CorrelationId, frame.Command);
+                OnCommandResponse(frame.CorrelationId, frame.Command);
                 break;
             case ServerFrame.BodyOneofCase.Query:
-                OnQueryAnswer(frame.CorrelationId, frame.Query);
+                OnQueryResponse(frame.CorrelationId, frame.Query);
                 break;
             case ServerFrame.BodyOneofCase.Cluster:
-                OnClusterAnswer(frame.CorrelationId, frame.Cluster);
+                OnClusterResponse(frame.CorrelationId, frame.Cluster);
                 break;
             case ServerFrame.BodyOneofCase.KeepAlive:
-                OnKeepAliveAnswer(frame.CorrelationId, frame.KeepAlive);
+                OnKeepAliveResponse(frame.CorrelationId, frame.KeepAlive);
                 break;
             case ServerFrame.BodyOneofCase.SessionEnded:
                 OnSessionEnded(frame.SessionEnded);
@@ -54,54 +55,55 @@ internal sealed partial class ClientMachine
         }
     }
 
-    private void OnCommandAnswer(long correlationId, CommandAnswer answer)
+    private void OnCommandResponse(long correlationId, CommandAnswer response)
     {
-        CommandResult result = answer.Result ?? new CommandResult { Error = ErrorCode.Internal };
+        CommandResult result = response.Result ?? new CommandResult { Error = ErrorCode.Internal };
         if (_sessions.Current is { Phase: SessionPhase.Opening, IsCreateOnWire: true } opening
             && opening.CorrelationId == correlationId)
         {
-            OnCreateAnswer(opening, answer, result);
+            OnCreateResponse(opening, response, result);
             return;
         }
         Operation? operation = _open.FindSent(correlationId);
         if (operation is LeaseOperation lease)
         {
-            OnLeaseAnswer(lease, answer, result);
+            OnLeaseResponse(lease, response, result);
             return;
         }
         if (operation is not CommandOperation command || (result.Error == ErrorCode.Ok && result.Outcome == Outcome.Queued))
             return;
         _open.OffWire(command);
         if (!ErrorRules.IsTransient(result.Error) || result.Error == ErrorCode.TooManyOpenRequests)
-            command.Session!.Window.OnAnswered(command.Slot!);
+            command.Session!.Window.OnCompleted(command.Slot!);
         if (ErrorRules.IsTransient(result.Error))
         {
-            OnTransientRefusal(command, result.Error, answer.Message, answer.LeaderHint);
+            OnTransientRejection(command, result.Error, response.Message, response.LeaderHint);
             if (result.Error == ErrorCode.TooManyOpenRequests)
                 OnFullTable(command);
             return;
         }
-        _link.OnGoodAnswer();
-        OnServed(answer.LeaderHint);
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
         _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
+        _cluster.Saw(response.Position);
         if (result.Outcome == Outcome.Granted && _holdings.IsInDoubt(command))
             _open.RetryLater(command);
         else if (result.Error == ErrorCode.SessionNotFound)
             OnSessionGone(command);
         else
-            OnFinalAnswer(command, answer, result);
+            OnFinalResponse(command, response, result);
     }
 
-    private void OnFinalAnswer(CommandOperation command, CommandAnswer answer, CommandResult result)
+    private void OnFinalResponse(CommandOperation command, CommandAnswer response, CommandResult result)
     {
         Session session = command.Session!;
         switch (command)
         {
             case AcquireOperation or CancelOperation or ReleaseOperation or HoldingOperation or MarkOperation:
-                _holdings.OnAnswer(command, answer, result);
+                _holdings.OnResponse(command, response, result);
                 break;
-            // Any other result is a rejection by the server, and the log has not seen the revocation.
+            // Any other error code means that the server rejected the revocation before it reached the log, so send it
+            // again.
             case RevokeOperation when result.Error is not (ErrorCode.Ok or ErrorCode.NotWaiting or ErrorCode.RequestMismatch):
                 _open.Reissue(command);
                 break;
@@ -109,32 +111,36 @@ internal sealed partial class ClientMachine
                 _open.Close(command);
                 break;
             case WriteOperation { Sends: > 1 } when result.Error == ErrorCode.RequestIdStale:
-                _callers.Complete(command, new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
+                _callers.Complete(command,
+                    new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
-            // Each server has instances validate a change before it contacts the group, which might have applied an
-            // earlier copy.
+            // A server asks the application instances to validate a settings change before it passes the change to the
+            // Raft group. A rejection of a resent write therefore does not show whether the group applied an earlier
+            // attempt.
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new Completion.OutcomeUnknown(
                     "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
                 _open.CloseInDoubt(command);
                 break;
-            // A server can reject a repeat without consulting the log, while an earlier copy is still in transit.
+            // A server can reject a resent write without consulting the log, while an earlier attempt is still in
+            // transit and could be applied.
             case WriteOperation { Sends: > 1 } when result.Error != ErrorCode.Ok:
-                _callers.Complete(command, new Completion.Answered(answer, session.Id));
+                _callers.Complete(command, new Completion.Responded(response, session.Id));
                 _open.CloseInDoubt(command);
                 break;
             default:
-                _callers.Complete(command, new Completion.Answered(answer, session.Id));
+                _callers.Complete(command, new Completion.Responded(response, session.Id));
                 _open.Close(command);
                 break;
         }
-        EndOnceAllIsSaid(session);
+        EndWhenDrained(session);
     }
 
     /// <summary>
-    /// Handles a session that has ended in the log. A write that was sent only once was not executed and moves to the
-    /// next session. For a resent write, an earlier copy might have been executed.
+    /// Handles a response that reports that the command's session has ended in the cluster. A write that was sent only
+    /// once was certainly not executed, so it is sent again in the next session. For a write that was sent several
+    /// times, an earlier attempt might have been executed.
     /// </summary>
     private void OnSessionGone(CommandOperation command)
     {
@@ -147,98 +153,99 @@ internal sealed partial class ClientMachine
             EndWithSession(command);
     }
 
-    private void OnLeaseAnswer(LeaseOperation operation, CommandAnswer answer, CommandResult result)
+    private void OnLeaseResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         _open.OffWire(operation);
         if (ErrorRules.IsTransient(result.Error))
         {
             _open.RetryLater(operation);
-            OnRefusal(result.Error, answer.Message, answer.LeaderHint);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnGoodAnswer();
-        OnServed(answer.LeaderHint);
+        _link.OnSuccess();
+        OnServed(response.LeaderHint);
         _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
-        _leases.OnAnswer(operation, answer, result);
+        _cluster.Saw(response.Position);
+        _leases.OnResponse(operation, response, result);
     }
 
-    private void OnKeepAliveAnswer(long correlationId, KeepAliveAnswer answer)
+    private void OnKeepAliveResponse(long correlationId, KeepAliveAnswer response)
     {
         if (_keepAlives.TakeAsked(correlationId) is not var (session, sent))
             return;
-        if (answer.Error == ErrorCode.SessionNotFound)
+        if (response.Error == ErrorCode.SessionNotFound)
         {
             _quorum.OnHeard();
             Lose(session, "The cluster ended the session.");
         }
-        else if (answer.Error != ErrorCode.Ok)
+        else if (response.Error != ErrorCode.Ok)
         {
-            _quorum.OnRefused(answer.Error);
-            OnRefusal(answer.Error, "", "");
+            _quorum.OnRejected(response.Error);
+            OnRejection(response.Error, "", "");
         }
         else
         {
-            _link.OnGoodAnswer();
+            _link.OnSuccess();
             _quorum.OnHeard();
-            _keepAlives.Extend(session, sent, answer.TtlUs);
+            _keepAlives.Extend(session, sent, response.TtlUs);
         }
     }
 
-    private void OnQueryAnswer(long correlationId, QueryAnswer answer)
+    private void OnQueryResponse(long correlationId, QueryAnswer response)
     {
         if (_open.FindSent(correlationId) is not QueryOperation query)
             return;
         _open.OffWire(query);
-        if (ErrorRules.IsTransient(answer.Error))
+        if (ErrorRules.IsTransient(response.Error))
         {
-            if (_quorum.IsQuestion(query))
-                _quorum.OnRefused(answer.Error);
-            OnTransientRefusal(query, answer.Error, answer.Message, answer.LeaderHint);
+            if (_quorum.IsQuorumCheck(query))
+                _quorum.OnRejected(response.Error);
+            OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
             return;
         }
-        // A response to a quorum check does not mean that other rejected requests would now succeed.
-        if (_quorum.IsQuestion(query))
+        // A successful quorum check does not mean that the server would now accept the other requests that it rejected,
+        // so it does not count as a normal successful response.
+        if (_quorum.IsQuorumCheck(query))
         {
-            _quorum.OnQuestionAnswered(_open.All.Any(operation => operation is StreamOperation));
+            _quorum.OnQuorumCheckCompleted(_open.All.Any(operation => operation is StreamOperation));
         }
         else
         {
-            _link.OnGoodAnswer();
-            OnServed(answer.LeaderHint);
+            _link.OnSuccess();
+            OnServed(response.LeaderHint);
         }
         if (query.Query.Serializable)
-            _quorum.OnOwnStateShown();
+            _quorum.OnLocalRead();
         else
             _quorum.OnHeard();
-        _cluster.Saw(answer.Position);
+        _cluster.Saw(response.Position);
         if (query.Measures is { Holding: { Node: not null, Unmeasured: not null } unmeasured } && _holdings.IsInDoubt(unmeasured.Session))
         {
             _open.RetryLater(query);
             return;
         }
-        _callers.Complete(query, IsRolledBack(query.Query, answer)
-            ? new Completion.Refused(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
-            : new Completion.Read(answer, _cluster.Id));
+        _callers.Complete(query, IsRolledBack(query.Query, response)
+            ? new Completion.Rejected(ErrorCode.RolledBack, ErrorText.Of(ErrorCode.RolledBack))
+            : new Completion.Read(response, _cluster.Id));
         _open.Close(query);
-        _holdings.OnAnswer(query, answer);
+        _holdings.OnResponse(query, response);
     }
 
-    private static bool IsRolledBack(Query asked, QueryAnswer answer) =>
-        answer.Error == ErrorCode.RolledBack || (answer.Position?.Index ?? 0) < asked.SeenIndex;
+    private static bool IsRolledBack(Query asked, QueryAnswer response) =>
+        response.Error == ErrorCode.RolledBack || (response.Position?.Index ?? 0) < asked.SeenIndex;
 
-    private void OnClusterAnswer(long correlationId, ClusterAnswer answer)
+    private void OnClusterResponse(long correlationId, ClusterAnswer response)
     {
         if (_open.FindSent(correlationId) is not ClusterOperation cluster)
             return;
         _open.OffWire(cluster);
-        if (ErrorRules.IsTransient(answer.Error))
+        if (ErrorRules.IsTransient(response.Error))
         {
-            OnTransientRefusal(cluster, answer.Error, answer.Message, "");
+            OnTransientRejection(cluster, response.Error, response.Message, "");
             return;
         }
-        _link.OnGoodAnswer();
-        _callers.Complete(cluster, new Completion.Administered(answer));
+        _link.OnSuccess();
+        _callers.Complete(cluster, new Completion.Administered(response));
         _open.Close(cluster);
     }
 }

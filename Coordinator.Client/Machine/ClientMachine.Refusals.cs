@@ -5,55 +5,61 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
 internal sealed partial class ClientMachine
 {
-    // This many waits can fill a connection, because older servers accept only 1,024 open requests, including waits.
-    private const int CrowdingWaitsMin = 900;
+    // The number of waiting acquire requests at which a connection might be full. Older servers accept only 1,024 open
+    // requests per connection, including waiting ones.
+    private const int MinCrowdingWaits = 900;
 
-    private void OnTransientRefusal(Operation operation, ErrorCode code, string message, string leaderHint)
+    private void OnTransientRejection(Operation operation, ErrorCode code, string message, string leaderHint)
     {
-        // No caller is waiting for this acquire. It is resent only if its cancel finds no record of it.
+        // No caller is waiting for this acquire request, and it is being canceled. It is resent only if the cancel
+        // request finds no record of it in the cluster.
         if (operation is AcquireOperation { Caller: null })
             operation.RetryAt = TimeSpan.MaxValue;
         else
             _open.RetryLater(operation);
         if (code == ErrorCode.Overloaded && operation is not AcquireOperation { IsTry: false })
-            LetWaitGiveWay();
-        OnRefusal(code, message, leaderHint);
+            AbandonNewestWait();
+        OnRejection(code, message, leaderHint);
     }
 
     /// <summary>Handles a rejection that is caused by the state of the server, not by the request.</summary>
-    private void OnRefusal(ErrorCode code, string message, string leaderHint)
+    private void OnRejection(ErrorCode code, string message, string leaderHint)
     {
         if (code is not (ErrorCode.Overloaded or ErrorCode.TooManyOpenRequests))
             _quorum.AskBy(_clock.Monotonic);
-        if (_link.OnRefusal(code, message, leaderHint) is { } reason)
+        if (_link.OnRejection(code, message, leaderHint) is { } reason)
             DropLink(reason);
     }
 
     /// <summary>
-    /// Frees a request slot on an overloaded server. If waits fill the connection, the rejected request might be the
-    /// release that they are waiting for. The newest wait is therefore abandoned on the connection. It stays queued in
-    /// the log and is resent shortly afterward.
+    /// Frees one of the connection's request slots on an overloaded server. If waiting acquire requests fill the
+    /// connection, the server might be rejecting the very release that they are waiting for. The client therefore
+    /// abandons the newest waiting request on this connection. That request keeps its position in the lock's queue and
+    /// is resent shortly afterward.
     /// </summary>
-    private void LetWaitGiveWay()
+    private void AbandonNewestWait()
     {
         AcquireOperation[] waits = [.. _open.All.OfType<AcquireOperation>().Where(acquire => acquire is { IsTry: false, IsOnWire: true })];
-        if (waits.Length < CrowdingWaitsMin)
+        if (waits.Length < MinCrowdingWaits)
             return;
         AcquireOperation last = waits.MaxBy(acquire => acquire.Id)!;
         _open.Abandon(last);
         _open.OffWire(last);
-        // An acquire without a caller is resent only if its cancel finds no record of it.
-        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.BackoffMax;
+        // An acquire request that has no caller is being canceled. It is resent only if the cancel request finds no
+        // record of it in the cluster.
+        last.RetryAt = last.Caller is null ? TimeSpan.MaxValue : _clock.Monotonic + _options.MaxBackoff;
         _open.Arm(last);
     }
 
     /// <summary>
-    /// The log has not executed the command, because it stores too many results of the session. The repeat confirms all
-    /// responses that have arrived since, which makes room.
+    /// Handles a command that was rejected because the cluster already stores the maximum number of results for the
+    /// session. The retry acknowledges all responses that the client has received since, which lets the cluster discard
+    /// their results.
     /// </summary>
     private void OnFullTable(CommandOperation command)
     {
-        // The window may have passed a detached wait, and a command cannot confirm its own response.
+        // Never acknowledge this command's own request ID, because its response is still outstanding. The session's
+        // request window might already have advanced past that ID if the command is a long-waiting acquire request.
         long answeredBelow = Math.Min(command.Session!.Window.AnsweredBelow, command.Slot!.RequestId);
         if (command.Frame!.Command.AnsweredBelow < answeredBelow)
         {
@@ -62,17 +68,18 @@ internal sealed partial class ClientMachine
             command.Frame.Command.AnsweredBelow = answeredBelow;
             return;
         }
-        // The stored results are all newer than the oldest open request. The log cannot accept that request, however
-        // late it arrives, until it sees a higher ID. The request is therefore reissued under a new ID, or dropped if
-        // it is a wait that is being canceled.
+        // No more results can be acknowledged, because all stored results are newer than the oldest open request. The
+        // cluster cannot accept that request, however late it arrives, until the client acknowledges a higher ID. The
+        // oldest request is therefore reissued under a new ID, or dropped if it is an acquire request that is being
+        // canceled.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
-            _holdings.OnCancelAnswer(cancel, new CommandResult { Outcome = Outcome.Cancelled });
+            _holdings.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
             return;
         else if (command is not AcquireOperation acquire)
             _open.Reissue(command);
         else if (acquire is { Caller: not null, Cancel: null })
-            _holdings.AskAnew(acquire);
+            _holdings.Reacquire(acquire);
     }
 
     /// <summary>Handles a server's report that a frame or the connection is invalid.</summary>
@@ -92,7 +99,7 @@ internal sealed partial class ClientMachine
         else
         {
             if (failure.Code == ErrorCode.RequestTooLarge)
-                RefuseTooLarge(failure);
+                RejectTooLarge(failure);
             DropLink($"The server rejected a frame: {failure.Code}. {failure.Message}");
         }
     }
@@ -103,7 +110,7 @@ internal sealed partial class ClientMachine
             || operation is not (QueryOperation or WriteOperation or AcquireOperation or LeaseOperation
                 or StreamOperation or ClusterOperation))
         {
-            OnTransientRefusal(operation, failure.Code, failure.Message, "");
+            OnTransientRejection(operation, failure.Code, failure.Message, "");
             return;
         }
         if (operation is SessionStream { Session: { } session })
@@ -111,14 +118,15 @@ internal sealed partial class ClientMachine
             _holdings.ObserveLater(session, failure.Code, failure.Message);
             return;
         }
-        _callers.Complete(operation, new Completion.Refused(failure.Code, failure.Message));
+        _callers.Complete(operation, new Completion.Rejected(failure.Code, failure.Message));
         if (operation is QueryOperation query)
-            _holdings.OnRefused(query);
+            _holdings.OnRejected(query);
         if (operation is WriteOperation { Sends: > 1 })
             _open.CloseInDoubt(operation);
         else if (operation is not AcquireOperation acquire)
             _open.Close(operation);
-        // An earlier copy might have been accepted and be waiting in the log.
+        // An earlier attempt of this acquire request might have been accepted and still be queued in the cluster, so
+        // cancel it.
         else if (acquire.Sends > 1 || acquire.Cancel is not null)
             _holdings.Withdraw(acquire);
         else
@@ -127,10 +135,10 @@ internal sealed partial class ClientMachine
 
     /// <summary>
     /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
-    /// the limit and does not identify the frame. Resending it would also close the next connection and eventually lose
-    /// the session.
+    /// the limit, and closes the connection without identifying the oversized frame. Resending that frame would close
+    /// every new connection too, until the session expires.
     /// </summary>
-    private void RefuseTooLarge(Failure failure)
+    private void RejectTooLarge(Failure failure)
     {
         foreach (Operation operation in _open.InOrder())
         {
@@ -138,7 +146,7 @@ internal sealed partial class ClientMachine
                 continue;
             _callers.Complete(operation, operation.Sends > 1
                 ? new Completion.OutcomeUnknown("The write is too large for this server. Another server may have applied an earlier attempt.")
-                : new Completion.Refused(failure.Code, failure.Message));
+                : new Completion.Rejected(failure.Code, failure.Message));
             if (operation.Sends > 1)
                 _open.CloseInDoubt(operation);
             else

@@ -5,7 +5,10 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles the submission, cancellation and timeout of calls.</summary>
 internal sealed partial class ClientMachine
 {
-    /// <summary>Starts <paramref name="operation"/>. Its completion identifies <paramref name="caller"/>.</summary>
+    /// <summary>
+    /// Starts <paramref name="operation"/>. When the operation completes, the resulting effect contains
+    /// <paramref name="caller"/>, so that the loop can find the waiting call.
+    /// </summary>
     public void Submit(Operation operation, object caller, ClientInstant now)
     {
         Advance(now);
@@ -14,7 +17,7 @@ internal sealed partial class ClientMachine
         if (IsStopping)
             _callers.Complete(operation, new Completion.Stopped());
         else if (!hasRoom)
-            _callers.RefuseForRoom(operation);
+            _callers.RejectOverLimit(operation);
         else
             Begin(operation);
         Work();
@@ -35,27 +38,29 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Fails an unsent operation that the cluster would reject. Streams and releases continue to retry.
+    /// Fails an operation that has not been sent yet, because the cluster would reject it. Streams and releases are not
+    /// failed and continue to retry.
     /// </summary>
-    public void Refuse(Operation operation, ErrorCode code, string message, ClientInstant now)
+    public void Reject(Operation operation, ErrorCode code, string message, ClientInstant now)
     {
         Advance(now);
         if (operation is { Caller: not null, Sends: 0 } and not (StreamOperation or ReleaseOperation or ReleaseLeaseOperation))
         {
-            _callers.Complete(operation, new Completion.Refused(code, message));
+            _callers.Complete(operation, new Completion.Rejected(code, message));
             Withdraw(operation);
         }
         Work();
     }
 
     /// <summary>
-    /// Ends a caller's wait as if it had timed out. A request that was sent is withdrawn, but a release continues.
+    /// Ends a caller's wait as if it had timed out. A request that was already sent is withdrawn, except for a release,
+    /// which continues in the background.
     /// </summary>
     public void GiveUp(Operation operation, string reason, ClientInstant now)
     {
         Advance(now);
-        // The caller might now be waiting for another release of the same grant, issued by the client or for another
-        // name.
+        // The caller might have been transferred to another release operation for the same handle. That operation was
+        // either started by the client itself or releases another of the handle's locks.
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)
@@ -110,34 +115,34 @@ internal sealed partial class ClientMachine
         if (operation.Caller is not null && operation is AcquireOperation acquire && _holdings.OnAcquireDue(acquire))
             return;
         if (operation.Caller is not null && _clock.Monotonic >= operation.GiveUpAt)
-            GiveUp(operation, $"{WhyGivenUp(operation)} {_link.Trouble}".TrimEnd());
+            GiveUp(operation, $"{DescribeTimeout(operation)} {_link.Problem}".TrimEnd());
         if (_open.Contains(operation) && _open.LookAt(operation))
         {
-            // The server responds to other requests, but it might have lost the quorum while another server still has
-            // it.
+            // The server responds to other requests but not to this one. It might have lost contact with the quorum, so
+            // reconnect and try another server.
             DropLink($"The server did not respond to a request within {_options.RequestTimeout}.");
             _open.Arm(operation);
         }
     }
 
-    private string WhyGivenUp(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
+    private string DescribeTimeout(Operation operation) => operation is AcquireOperation acquire && _clock.Monotonic >= acquire.WaitEnd
         ? $"\"{acquire.Request.Names[0]}\" was not acquired because the cluster did not respond before the wait timed out."
         : $"The cluster did not respond within {_options.RequestTimeout}.";
 
-    private void GiveUp(Operation operation, string trouble)
+    private void GiveUp(Operation operation, string problem)
     {
         _callers.Complete(operation, operation switch
         {
             WriteOperation { Sends: > 0 } => new Completion.OutcomeUnknown(
-                $"{trouble} The write was sent and may or may not have been applied."),
+                $"{problem} The write was sent and may or may not have been applied."),
             ClusterOperation { Sends: > 0, IsChange: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The change was sent and may or may not have been applied. It is safe to retry."),
+                $"{problem} The change was sent and may or may not have been applied. It is safe to retry."),
             HoldingOperation { IsDowngrade: true } => new Completion.OutcomeUnknown(
-                $"{trouble} The lock is now treated as shared, and the client completes the downgrade in the background."),
+                $"{problem} The lock is now treated as shared, and the client completes the downgrade in the background."),
             HoldingOperation { Sends: > 0 } or RenewLeaseOperation { Sends: > 0 } or ReleaseLeaseOperation { Lease: null, Sends: > 0 } =>
-                new Completion.OutcomeUnknown($"{trouble} The request was sent and may or may not have been applied."),
+                new Completion.OutcomeUnknown($"{problem} The request was sent and may or may not have been applied."),
             ReleaseOperation or ReleaseLeaseOperation { Lease: not null } => new Completion.Released(),
-            _ => new Completion.TimedOut(trouble, _link.Refusal),
+            _ => new Completion.TimedOut(problem, _link.Rejection),
         });
         Withdraw(operation);
     }
@@ -150,12 +155,13 @@ internal sealed partial class ClientMachine
             case AcquireOperation acquire:
                 _holdings.Withdraw(acquire);
                 break;
-            // A release is retried until it is confirmed, so that the name does not stay locked until the session ends.
+            // A release is retried until it is confirmed, so that the lock does not stay held until the session ends.
             case ReleaseOperation:
             case ReleaseLeaseOperation:
-            // The handle already counts as shared.
+            // A downgrade also continues, because the handle is already treated as a read lock.
             case HoldingOperation { IsDowngrade: true }:
-            // If the lease was granted, it is released as soon as the response arrives.
+            // A lease request that was sent stays open. If the lease was granted, the client releases it as soon as the
+            // response arrives.
             case AcquireLeaseOperation { Sends: > 0 }:
                 _open.Arm(operation);
                 break;

@@ -17,7 +17,8 @@ internal sealed partial class ClientMachine
 
     private void SendCreate(Session session)
     {
-        // A session created by the first attempt would have used half of its lifetime by now, so start a new one.
+        // If the first attempt did create the session, half of that session's lifetime has already passed. Request a
+        // new session instead of retrying.
         if (session.FirstSent is { } first && _clock.Now.Since(first) >= _options.Validity(session.Ttl) / 2)
             session = _sessions.Begin(_open.NewId());
         session.FirstSent ??= _clock.Now;
@@ -28,21 +29,21 @@ internal sealed partial class ClientMachine
         _link.Send(frame);
     }
 
-    private void OnCreateAnswer(Session session, CommandAnswer answer, CommandResult result)
+    private void OnCreateResponse(Session session, CommandAnswer response, CommandResult result)
     {
         session.IsCreateOnWire = false;
         _link.Unexpect();
         if (ErrorRules.IsTransient(result.Error))
         {
             session.CreateRetryAt = _clock.Monotonic + _backoff.Pause(++session.CreateFailures);
-            OnRefusal(result.Error, answer.Message, answer.LeaderHint);
+            OnRejection(result.Error, response.Message, response.LeaderHint);
             return;
         }
-        _link.OnGoodAnswer();
+        _link.OnSuccess();
         _quorum.OnHeard();
         if (result.Error != ErrorCode.Ok || result.SessionId <= 0)
         {
-            FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, answer.Message, result.Quota);
+            FailOpening(session, result.Error == ErrorCode.Ok ? ErrorCode.Internal : result.Error, response.Message, result.Quota);
             return;
         }
         session.Id = result.SessionId;
@@ -60,32 +61,32 @@ internal sealed partial class ClientMachine
     private void FailOpening(Session session, ErrorCode code, string message, ExceededQuota? quota = null)
     {
         _sessions.End(session);
-        _effects.Log(new ClientEvent.SessionRefused(code, message));
-        Completion.Refused refused = new(code, $"The client could not open a session: {message}", quota);
+        _effects.Log(new ClientEvent.SessionRejected(code, message));
+        Completion.Rejected rejected = new(code, $"The client could not open a session: {message}", quota);
         if (!_sessions.ReturnToFormer())
         {
-            RefuseUnsent(refused);
+            RejectUnsent(rejected);
             return;
         }
         foreach (AcquireOperation acquire in _open.Unsent.OfType<AcquireOperation>().ToArray())
-            RefuseUnsent(acquire, refused);
+            RejectUnsent(acquire, rejected);
     }
 
-    private void RefuseWithoutSession()
+    private void RejectWithoutSession()
     {
         if (_sessions.IsOnlyOneLost)
-            RefuseUnsent(new Completion.Refused(ErrorCode.SessionNotFound, Session.LossText));
+            RejectUnsent(new Completion.Rejected(ErrorCode.SessionNotFound, Session.LossText));
     }
 
-    private void RefuseUnsent(Completion.Refused refused)
+    private void RejectUnsent(Completion.Rejected rejected)
     {
         while (_open.FirstUnsent is { } first)
-            RefuseUnsent(first, refused);
+            RejectUnsent(first, rejected);
     }
 
-    private void RefuseUnsent(CommandOperation operation, Completion.Refused refused)
+    private void RejectUnsent(CommandOperation operation, Completion.Rejected rejected)
     {
-        _callers.Complete(operation, refused);
+        _callers.Complete(operation, rejected);
         _open.Close(operation);
         if (operation is AcquireOperation acquire)
             _holdings.LeaveQueues(acquire);
@@ -112,13 +113,18 @@ internal sealed partial class ClientMachine
         }
     }
 
-    /// <summary>Selects the session of an operation, which can be a draining one.</summary>
+    /// <summary>
+    /// Selects the session in which an operation runs. This can be an older session that has been replaced but still
+    /// holds locks or keys.
+    /// </summary>
     private Session SessionOf(CommandOperation operation, Session current) => operation switch
     {
-        // Only the session that holds a lock can reenter it. Any other session would wait for this client's own grant.
+        // Use the session that already holds the lock, because only that session can reenter it. In any other session,
+        // the request would wait for this client's own lock.
         AcquireOperation acquire when acquire.FindHeld(holding => holding.Session == current) is null =>
             acquire.FindHeld(holding => holding.Session.IsAlive)?.Session ?? current,
-        // Bind all keys to one session, because every session that has keys lives as long as the client.
+        // Bind all keys to the same session. A session with bound keys must stay open for as long as the client runs,
+        // so there should be only one.
         WriteOperation { BindsKeys: true } =>
             _sessions.Find(session => session is { IsAlive: true, HasKeys: true }) ?? current,
         _ => current,

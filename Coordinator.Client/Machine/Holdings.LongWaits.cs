@@ -3,12 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Diagnoses waits that might be deadlocked on this client's own grants. Such a wait is logged and continues, because
-/// another task might release the lock. It is rejected if the caller has declared that no such task exists.
+/// Diagnoses long-waiting acquire requests that might be deadlocked on this client's own locks. Such a request is
+/// logged and continues to wait, because another task might release the lock. It is rejected instead if the caller has
+/// set <c>RefusesDeadlock</c>, which declares that no other task uses the session.
 /// </summary>
 internal sealed partial class Holdings
 {
-    private void TellOfLongWait(AcquireOperation acquire)
+    private void DiagnoseLongWait(AcquireOperation acquire)
     {
         if (FindOwnObstacle(acquire) is { } held)
             effects.Log(new ClientEvent.OwnHoldingAwaited(held.Name, held.Token, held.Request.Label));
@@ -24,22 +25,22 @@ internal sealed partial class Holdings
             : null;
 
     /// <summary>
-    /// Returns whether the acquire would wait for this client's own grant while no other task can release it.
+    /// Returns whether the request would wait for a lock that this client holds and that no other task can release.
     /// </summary>
     private bool IsOwnDeadlock(AcquireOperation acquire) =>
         !acquire.Request.IsConcurrent && FindOwnObstacle(acquire) is not null
-        && !_queues.IsAnybodyWaiting;
+        && !_queues.HasWaiters;
 
     private void Search(CycleSearch search) => Begin(search, search.Begin());
 
     private void Begin(CycleSearch search, Query query) =>
         open.Add(new QueryOperation(query) { Id = open.NewId(), Searches = search });
 
-    private void OnSearched(CycleSearch search, QueryAnswer answer)
+    private void OnSearched(CycleSearch search, QueryAnswer response)
     {
         if (search.Acquire is not { Caller: not null, Session.IsAlive: true })
             return;
-        if (search.Take(answer) is { } next)
+        if (search.Take(response) is { } next)
             Begin(search, next);
         else if (search.Found is { } cycle)
             effects.Log(new ClientEvent.CycleFound(search.Acquire.Request.Names[0], cycle));

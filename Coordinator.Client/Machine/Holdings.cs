@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Manages all grants and waits of the client's sessions, from the acquire to the confirmed release. Invariant: a wait
-/// ends only with a result from the log or with the end of its session (rule 16).
+/// Manages all locks, semaphore permits and leaderships of the client's sessions, from the acquire request to the
+/// confirmed release. Invariant: a request that was sent ends only when the replicated log has recorded its result or
+/// its session ends (safety rule 16).
 /// </summary>
 internal sealed partial class Holdings(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, SessionList sessions, Callers callers, OpenOperations open,
@@ -14,36 +15,38 @@ internal sealed partial class Holdings(
     private readonly HoldDeadlines _deadlines = new(options, clock);
     private readonly UnusedHoldings _unused = new(clock);
 
-    /// <summary>The acquires that wait behind other callers of this client and have not been sent yet.</summary>
+    /// <summary>
+    /// The acquire requests that wait behind other callers of this client and have not been sent to the cluster yet.
+    /// </summary>
     public IEnumerable<AcquireOperation> WaitingHere => _queues.Waiting;
 
     public TimeSpan NextDue => _deadlines.NextDue;
 
-    public void SetTimersAnew() => _deadlines.SetTimersAnew();
+    public void ResetTimers() => _deadlines.ResetTimers();
 
     /// <summary>
     /// Handles the final response to a command. Transient errors and redirects have already been handled.
     /// </summary>
-    public void OnAnswer(CommandOperation command, CommandAnswer answer, CommandResult result)
+    public void OnResponse(CommandOperation command, CommandAnswer response, CommandResult result)
     {
         switch (command)
         {
             case AcquireOperation acquire:
-                OnAcquireAnswer(acquire, answer, result);
+                OnAcquireResponse(acquire, response, result);
                 break;
             case CancelOperation cancel:
-                OnCancelAnswer(cancel, result);
+                OnCancelResponse(cancel, result);
                 break;
-            // Retry a rejected release indefinitely. Otherwise the grant would be held until the session ends.
+            // Retry a rejected release indefinitely. Otherwise, the lock would be held until the session ends.
             case ReleaseOperation when !ErrorRules.MeansNotHeld(result.Error):
-                effects.Log(new ClientEvent.ReleaseRefused(result.Error, answer.Message));
+                effects.Log(new ClientEvent.ReleaseRefused(result.Error, response.Message));
                 open.Reissue(command);
                 break;
             case ReleaseOperation release:
                 EndRelease(release);
                 break;
             case HoldingOperation operation:
-                OnOperationAnswer(operation, answer);
+                OnOperationResponse(operation, response);
                 break;
             case MarkOperation mark:
                 OnMarked(mark, result);
@@ -52,20 +55,20 @@ internal sealed partial class Holdings(
     }
 
     /// <summary>Handles the response to an internal query, which has no caller.</summary>
-    public void OnAnswer(QueryOperation query, QueryAnswer answer)
+    public void OnResponse(QueryOperation query, QueryAnswer response)
     {
         if (query.Measures is { } mark)
-            OnMeasured(mark, answer);
+            OnMeasured(mark, response);
         else if (query.Searches is { } search)
-            OnSearched(search, answer);
+            OnSearched(search, response);
         else if (query == _quorumCheck)
             OnQuorumChecked(hasQuorum: true);
         else if (query.LooksAt is { } queue)
-            OnLooked(queue, answer.Locks.Any(info => info.Waiters.Count > 0));
+            OnLooked(queue, response.Locks.Any(info => info.Waiters.Count > 0));
     }
 
     /// <summary>Handles the rejection of an internal query, which has no caller.</summary>
-    public void OnRefused(QueryOperation query)
+    public void OnRejected(QueryOperation query)
     {
         if (query.Measures?.Holding is { Node: not null } unmeasured)
             Lose(unmeasured, "The remaining hold time could not be read from the cluster.", isOverInLog: false);

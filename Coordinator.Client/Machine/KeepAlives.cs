@@ -10,16 +10,16 @@ namespace Coordinator.Client.Machine;
 internal sealed class KeepAlives(
     MachineOptions options, MachineClock clock, EffectList effects, Link link, QuorumWatch quorum, SessionList sessions, OpenOperations open)
 {
-    // The keep-alives that were sent on the current link and have no response yet.
+    // The keep-alives that were sent on the current connection and have no response yet.
     private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _asked = [];
 
     /// <summary>
-    /// Returns the time until the next keep-alive. It is due a third of the lifetime after the last confirmed
-    /// keep-alive was sent, and it is repeated until one is confirmed.
+    /// Returns the time until a session's next keep-alive is due. A keep-alive is due when a third of the session's
+    /// lifetime has passed since the last confirmed one was sent. It is then repeated until one is confirmed.
     /// </summary>
     public static TimeSpan DueIn(Session session, ClientInstant now)
     {
-        if (session.IsAskedAfterJump)
+        if (session.NeedsKeepAliveAfterJump)
             return TimeSpan.Zero;
         TimeSpan untilThird = session.Lifetime!.Validity / 3 - now.Since(session.Lifetime.Start);
         if (session.KeepAliveSentAt == TimeSpan.MinValue)
@@ -34,14 +34,15 @@ internal sealed class KeepAlives(
         {
             if (!session.IsAlive || DueIn(session, clock.Now) > TimeSpan.Zero)
                 continue;
-            if (session.IsAskedAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
+            if (session.NeedsKeepAliveAfterJump && session.Lifetime!.IsInDoubt(clock.Now))
                 effects.Log(new ClientEvent.SessionDoubted(session.Id, session.Lifetime.DescribeJump(clock.Now)!));
             Send(session);
         }
     }
 
     /// <summary>
-    /// Sends a keep-alive for every session on a new link, because those on the previous link might be lost.
+    /// Sends a keep-alive for every session on a new connection, because the keep-alives sent on the previous
+    /// connection might have been lost.
     /// </summary>
     public void SendAll()
     {

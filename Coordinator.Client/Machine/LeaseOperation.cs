@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A lease request, which has no session. Unlike other requests without a session, it is safe to retry (rule 15),
-/// because an acquire has a nonce and a renewal or release identifies the lease.
+/// A request to acquire, renew or release a lease. It has no session. Unlike other requests without a session, it is
+/// safe to retry, because an acquire request has a nonce and a renewal or release identifies the lease (safety rule
+/// 15).
 /// </summary>
 internal abstract class LeaseOperation : Operation
 {
@@ -19,7 +20,7 @@ internal sealed class AcquireLeaseOperation(AcquireLease acquire, bool isRenewed
 
     public TimeSpan Ttl => TimeSpan.FromMicroseconds(acquire.TtlUs);
 
-    /// <summary>Whether the machine renews the lease automatically.</summary>
+    /// <summary>Whether the client renews the lease automatically.</summary>
     public bool IsRenewed => isRenewed;
 
     public bool HasDelay => acquire.LockDelayUs > 0;
@@ -32,7 +33,7 @@ internal sealed class RenewLeaseOperation(string name, long leaseId, Lease? leas
 {
     public Lease? Lease => lease;
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     public override Command MakeCommand() => new() { RenewLease = new RenewLease { Name = name, LeaseId = leaseId } };
 }
@@ -42,7 +43,7 @@ internal sealed class ReleaseLeaseOperation(string name, long leaseId, Lease? le
 {
     public Lease? Lease => lease;
 
-    public override bool IsAlwaysLetIn => true;
+    public override bool BypassesRequestLimit => true;
 
     public override Command MakeCommand() => new() { ReleaseLease = new ReleaseLease { Name = name, LeaseId = leaseId } };
 }

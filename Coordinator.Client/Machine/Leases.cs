@@ -4,25 +4,27 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Manages leases, which are granted immediately or not at all, renewed by the machine, and lost at their own deadlines
-/// (rule 13).
+/// Manages the client's leases. It acquires them without waiting, renews them automatically if requested, and marks
+/// each one as lost when its deadline passes (safety rule 13).
 /// </summary>
 internal sealed class Leases(MachineOptions options, MachineClock clock, EffectList effects, Callers callers, OpenOperations open)
 {
     private readonly TimerHeap<Lease> _timers = new();
 
-    // The leases whose renewal is due and is waiting for a link.
+    // The leases whose renewal is due and will be sent when a connection is available.
     private readonly List<Lease> _toRenew = [];
 
     public bool IsAny => _timers.Count > 0;
 
-    // Include the wall clock check, because nothing else schedules it when there is no session.
-    public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallLookDue) : TimeSpan.MaxValue;
+    // Include the periodic check for wall clock jumps, because nothing else schedules it if the client has leases but
+    // no session.
+    public TimeSpan NextDue => IsAny ? Earlier(_timers.NextDue, clock.WallCheckDue) : TimeSpan.MaxValue;
 
     public void Begin(LeaseOperation operation)
     {
-        // A lost lease that the client renewed is already released or left to expire. Any other lease may have been
-        // renewed by its id and outlive the local deadline, so its release is always sent.
+        // If an automatically renewed lease was lost, the client has already released it or left it to expire, so send
+        // nothing. Any other lease might have been renewed by its ID and still exist after the local deadline, so its
+        // release is always sent.
         if (operation is ReleaseLeaseOperation { Lease: { IsOver: true, IsRenewed: true } })
         {
             callers.Complete(operation, new Completion.Released());
@@ -30,7 +32,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         }
         if (operation is RenewLeaseOperation { Lease.IsOver: true })
         {
-            callers.Complete(operation, new Completion.Refused(ErrorCode.LeaseNotFound, ErrorText.Of(ErrorCode.LeaseNotFound)));
+            callers.Complete(operation, new Completion.Rejected(ErrorCode.LeaseNotFound, ErrorText.Of(ErrorCode.LeaseNotFound)));
             return;
         }
         if (operation is ReleaseLeaseOperation { Lease: { IsOver: false } released })
@@ -43,7 +45,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     /// <summary>
     /// Handles the final response to a lease request. Transient errors and redirects have already been handled.
     /// </summary>
-    public void OnAnswer(LeaseOperation operation, CommandAnswer answer, CommandResult result)
+    public void OnResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
         // Do not return a lease that might have expired. Resending the request renews the same lease.
         if (operation is AcquireLeaseOperation { Caller: not null } late && result.Outcome == Outcome.Granted
@@ -55,24 +57,24 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         switch (operation)
         {
             case AcquireLeaseOperation acquire:
-                OnAcquired(acquire, answer, result);
+                OnAcquired(acquire, response, result);
                 break;
             case RenewLeaseOperation renew:
-                OnRenewed(renew, answer, result);
+                OnRenewed(renew, response, result);
                 break;
             default:
-                callers.Complete(operation, new Completion.Answered(answer));
+                callers.Complete(operation, new Completion.Responded(response));
                 break;
         }
         open.Close(operation);
     }
 
-    private void OnAcquired(AcquireLeaseOperation acquire, CommandAnswer answer, CommandResult result)
+    private void OnAcquired(AcquireLeaseOperation acquire, CommandAnswer response, CommandResult result)
     {
         if (result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
             bool isTaken = result.Outcome == Outcome.NotAcquired || result.Error == ErrorCode.LockNotAcquired;
-            callers.Complete(acquire, isTaken ? new Completion.NotAcquired() : new Completion.Refused(result.Error, answer.Message, result.Quota));
+            callers.Complete(acquire, isTaken ? new Completion.NotAcquired() : new Completion.Rejected(result.Error, response.Message, result.Quota));
             return;
         }
         if (acquire.Caller is null)
@@ -83,17 +85,17 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
         Lease lease = new(acquire.Name, result.Token, acquire.Ttl, acquire.IsRenewed)
         {
             HasDelay = acquire.HasDelay,
-            // A resend with the same nonce renews the lease, and a response on this link always belongs to the latest
-            // send.
+            // Count the lifetime from the most recent send. Resending the request with the same nonce renews the lease,
+            // and a response on this connection always belongs to the most recent send.
             Lifetime = options.LifetimeFrom(acquire.LastSent, options.Validity(acquire.Ttl)),
         };
         SetTimer(lease);
         callers.Complete(acquire, new Completion.Leased(lease));
     }
 
-    private void OnRenewed(RenewLeaseOperation renew, CommandAnswer answer, CommandResult result)
+    private void OnRenewed(RenewLeaseOperation renew, CommandAnswer response, CommandResult result)
     {
-        callers.Complete(renew, new Completion.Answered(answer));
+        callers.Complete(renew, new Completion.Responded(response));
         if (renew.Lease is not { IsOver: false } lease)
             return;
         if (lease.Renewal == renew)
@@ -129,7 +131,7 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     }
 
     /// <summary>Recomputes all timers, because the wall clock might have diverged from the monotonic clock.</summary>
-    public void SetTimersAnew()
+    public void ResetTimers()
     {
         foreach (Lease lease in _timers.ToArray())
             SetTimer(lease);

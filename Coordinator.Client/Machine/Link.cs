@@ -4,14 +4,15 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The state of the client's connection to a server. It selects the next endpoint and detects an unresponsive server.
-/// Invariant: the link number increases with each attempt, and at most one link is active. <see cref="LeaderMove"/> can
-/// be opening the next connection at the same time.
+/// The state of the client's connection to a server, called a link. This class selects the next endpoint and detects an
+/// unresponsive server. Invariant: each connection attempt gets a higher link number, and at most one link is active.
+/// <see cref="LeaderMove"/> can be opening the next connection at the same time.
 /// </summary>
 internal sealed class Link(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, SessionList sessions)
 {
-    // The number of rejections by one server before another is tried. An election has usually finished by then.
-    private const int RefusalsMax = 4;
+    // The number of consecutive rejections by one server after which the client tries another server. A leader election
+    // has usually finished by then.
+    private const int MaxRejections = 4;
 
     private Phase _phase = Phase.Idle;
     private int _number;
@@ -22,22 +23,22 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     // The leader address that a server reported. It is tried once, before the configured endpoints.
     private string? _hint;
 
-    // The number of consecutive links without a successful response.
+    // The number of consecutive connections that ended without a successful response.
     private int _failures;
 
-    // The number of consecutive server-specific rejections on this link.
-    private int _refusals;
+    // The number of consecutive rejections on this connection that were caused by the state of the connected server.
+    private int _rejections;
 
-    private string _trouble = "";
+    private string _problem = "";
 
-    // The latest rejection, its time, and the number of failed links at that time.
-    private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _refusal;
+    // The latest rejection, its time, and the number of failed connections at that time.
+    private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _rejection;
 
     // The number of outstanding responses that are expected promptly.
     private int _expected;
 
     // The time at which data last arrived, or at which a response first became outstanding.
-    private TimeSpan _silentSince;
+    private TimeSpan _unresponsiveSince;
 
     // The arrival times of the last complete frame and the last partial frame.
     private TimeSpan _frameAt;
@@ -59,33 +60,37 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public string Endpoint { get; private set; } = "";
 
     /// <summary>
-    /// Whether the address came from a server's hint instead of the options. From this client's network, it might lead
-    /// to another cluster.
+    /// Whether the endpoint was suggested by a server instead of configured in the options. From this client's network,
+    /// a suggested address might lead to a different cluster.
     /// </summary>
     public bool IsHinted { get; private set; }
 
     /// <summary>
-    /// A description of the latest problem, for timeout messages. A recent rejection takes precedence, because it is
-    /// more informative than another server being unreachable.
+    /// A description of the latest connection problem, for use in timeout messages. A recent rejection by a server
+    /// takes precedence over a later connection failure, because it is more informative.
     /// </summary>
-    public string Trouble => IsRefusalRecent ? _refusal!.Value.Text
-        : _trouble.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
-        : _trouble;
-
-    /// <summary>The error code of the recent rejection, or <see langword="null"/> if there is none.</summary>
-    public ErrorCode? Refusal => IsRefusalRecent ? _refusal!.Value.Code : null;
+    public string Problem => IsRejectionRecent ? _rejection!.Value.Text
+        : _problem.Length == 0 && _phase is Phase.Connecting or Phase.Greeting ? $"{Endpoint}: The server has not responded yet."
+        : _problem;
 
     /// <summary>
-    /// The number of consecutive links that were dropped because their server could not reach a quorum.
+    /// The error code with which a server recently rejected a request, or <see langword="null"/> if there was no recent
+    /// rejection.
+    /// </summary>
+    public ErrorCode? Rejection => IsRejectionRecent ? _rejection!.Value.Code : null;
+
+    /// <summary>
+    /// The number of consecutive connections that the client closed because their server could not reach a quorum.
     /// </summary>
     public int CutOffs { get; set; }
 
     /// <summary>
-    /// Whether the latest rejection can explain a request that times out now, even if other requests succeeded since.
-    /// It no longer counts after all endpoints have failed.
+    /// Whether the latest rejection by a server is recent enough to be reported as the cause of a request timeout, even
+    /// if other requests have succeeded since. The rejection is no longer reported once all endpoints have failed after
+    /// it.
     /// </summary>
-    private bool IsRefusalRecent => _refusal is { } refusal && clock.Monotonic - refusal.At <= options.RequestTimeout
-        && _failures - refusal.Failures <= options.Endpoints.Count;
+    private bool IsRejectionRecent => _rejection is { } rejection && clock.Monotonic - rejection.At <= options.RequestTimeout
+        && _failures - rejection.Failures <= options.Endpoints.Count;
 
     public bool IsIdle => _phase == Phase.Idle;
 
@@ -94,7 +99,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public bool IsReady => _phase == Phase.Ready;
 
     /// <summary>Whether all endpoints have failed since the last successful response.</summary>
-    public bool IsClusterAway => !IsReady && _failures > options.Endpoints.Count;
+    public bool IsClusterUnreachable => !IsReady && _failures > options.Endpoints.Count;
 
     /// <summary>
     /// The arrival time of a partial frame that followed the last complete frame, or <see langword="null"/> if there is
@@ -109,19 +114,20 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         get
         {
             bool isOwed = _phase is Phase.Connecting or Phase.Greeting || (IsReady && _expected > 0);
-            return isOwed ? Later(_silentSince + Patience, clock.ListeningEnd) : TimeSpan.MaxValue;
+            return isOwed ? Later(_unresponsiveSince + WaitTimeout, clock.ListeningEnd) : TimeSpan.MaxValue;
         }
     }
 
-    private TimeSpan Patience =>
-        IsReady ? options.QuorumSilenceMax(CutOffs)
-        // Keep connection attempts short while a session is alive, so that it does not expire.
-        : sessions.IsAnyAlive ? options.SilenceMax
-        : options.ConnectMax(_failures / options.Endpoints.Count);
+    private TimeSpan WaitTimeout =>
+        IsReady ? options.MaxQuorumSilence(CutOffs)
+        // Use a short connection timeout while a session is alive, so that the client can try another server before the
+        // session expires.
+        : sessions.IsAnyAlive ? options.MaxSilence
+        : options.MaxConnect(_failures / options.Endpoints.Count);
 
     /// <summary>
-    /// Returns whether link <paramref name="number"/> is the current link and is not closed, so that its events are
-    /// relevant.
+    /// Returns whether <paramref name="number"/> identifies the current connection and that connection is not closed.
+    /// Events of other connections are ignored.
     /// </summary>
     public bool IsPresent(int number) => number == _number && _phase is not (Phase.Idle or Phase.Stopped);
 
@@ -135,11 +141,11 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         IsHinted = _hint is not null;
         Endpoint = _hint ?? options.Endpoints[_nextEndpoint % options.Endpoints.Count];
         _hint = null;
-        _silentSince = clock.Monotonic;
+        _unresponsiveSince = clock.Monotonic;
         effects.Add(new ClientEffect.Connect(_number, Endpoint));
     }
 
-    /// <summary>Allocates the number of a new connection.</summary>
+    /// <summary>Allocates the number that identifies a new connection.</summary>
     public int NewNumber() => ++_lastNumber;
 
     /// <summary>Replaces the current connection with the open connection <paramref name="number"/>.</summary>
@@ -151,24 +157,26 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         Greet(number);
     }
 
-    /// <summary>Sends the Hello frame after the WebSocket of link <paramref name="number"/> has opened.</summary>
+    /// <summary>
+    /// Sends the Hello frame after the WebSocket connection identified by <paramref name="number"/> has opened.
+    /// </summary>
     public void Greet(int number)
     {
         if (number != _number || _phase != Phase.Connecting)
             return;
         _phase = Phase.Greeting;
-        _silentSince = clock.Monotonic;
+        _unresponsiveSince = clock.Monotonic;
         Send(new ClientFrame
         {
             Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion, ClientName = options.ClientName },
         });
     }
 
-    /// <summary>Marks the link as ready after a valid Welcome frame.</summary>
+    /// <summary>Marks the connection as ready for requests after the server has sent a valid Welcome frame.</summary>
     public void Begin(string siloId)
     {
         _phase = Phase.Ready;
-        _refusals = 0;
+        _rejections = 0;
         _expected = 0;
         effects.Log(new ClientEvent.Connected(Endpoint, siloId));
     }
@@ -179,37 +187,40 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void Expect()
     {
         if (_expected++ == 0)
-            _silentSince = clock.Monotonic;
+            _unresponsiveSince = clock.Monotonic;
     }
 
     public void Unexpect() => _expected = Math.Max(0, _expected - 1);
 
-    /// <summary>Records that a frame arrived on link <paramref name="number"/>.</summary>
-    /// <returns>Whether the frame belongs to the current link and must be processed.</returns>
+    /// <summary>Records that a frame arrived on the connection identified by <paramref name="number"/>.</summary>
+    /// <returns>Whether the frame belongs to the current connection and must be processed.</returns>
     public bool Hear(int number)
     {
         if (number != _number || _phase is not (Phase.Greeting or Phase.Ready))
             return false;
-        _silentSince = _frameAt = clock.Monotonic;
+        _unresponsiveSince = _frameAt = clock.Monotonic;
         return true;
     }
 
-    /// <summary>Records that link <paramref name="number"/> last received data at <paramref name="since"/>.</summary>
+    /// <summary>
+    /// Records that the connection identified by <paramref name="number"/> last received data, possibly a partial
+    /// frame, at the time <paramref name="since"/>.
+    /// </summary>
     public void HearPart(int number, TimeSpan since)
     {
-        if (number == _number && _silentSince < since)
-            _silentSince = _partAt = since;
+        if (number == _number && _unresponsiveSince < since)
+            _unresponsiveSince = _partAt = since;
     }
 
     /// <summary>Checks whether the server has been unresponsive for too long.</summary>
-    /// <returns>The reason to drop the link, or <see langword="null"/> if the link is healthy.</returns>
+    /// <returns>The reason to close the connection, or <see langword="null"/> if the connection is healthy.</returns>
     public string? FindSilence()
     {
         if (clock.Monotonic < SilenceEnd)
             return null;
-        // Pings detect a dead connection. A server that reaches this timeout is therefore alive but cannot reach a
-        // quorum.
-        string reason = $"The server did not respond within {Patience}.";
+        // WebSocket pings would already have detected a dead connection. If this timeout expires on a ready connection,
+        // the server is therefore alive but cannot reach a quorum.
+        string reason = $"The server did not respond within {WaitTimeout}.";
         if (IsReady)
             CutOff(reason);
         return reason;
@@ -219,42 +230,44 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void CutOff(string reason)
     {
         CutOffs++;
-        NoteRefusal(ErrorCode.NoQuorum, reason);
+        NoteRejection(ErrorCode.NoQuorum, reason);
     }
 
     /// <summary>Resets the failure counts after a successful response.</summary>
-    public void OnGoodAnswer()
+    public void OnSuccess()
     {
-        if (_refusal is { } refusal)
-            _refusal = refusal with { Failures = 0 };
+        if (_rejection is { } rejection)
+            _rejection = rejection with { Failures = 0 };
         _failures = 0;
-        _refusals = 0;
+        _rejections = 0;
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>
-    /// <returns>The reason to try another server, or <see langword="null"/> to keep the link.</returns>
-    public string? OnRefusal(ErrorCode code, string message, string leaderHint)
+    /// <returns>The reason to try another server, or <see langword="null"/> to keep the connection.</returns>
+    public string? OnRejection(ErrorCode code, string message, string leaderHint)
     {
-        NoteRefusal(code, message);
+        NoteRejection(code, message);
         if (code == ErrorCode.NotLeader && ClientEndpoint.Hinted(leaderHint, Endpoint) is { } leader && leader != Endpoint.TrimEnd('/'))
         {
             _hint = leader;
             return $"The server redirected the client to the leader at {leader}.";
         }
-        return ErrorRules.IsOfTheSilo(code) && options.Endpoints.Count > 1 && ++_refusals >= RefusalsMax
-            ? $"The server rejected {RefusalsMax} consecutive requests, most recently with {code}."
+        return ErrorRules.IsSiloSpecific(code) && options.Endpoints.Count > 1 && ++_rejections >= MaxRejections
+            ? $"The server rejected {MaxRejections} consecutive requests, most recently with {code}."
             : null;
     }
 
-    private void NoteRefusal(ErrorCode code, string message) =>
-        _refusal = (code, $"{Endpoint}: {code}. {message}".TrimEnd(), clock.Monotonic, _failures);
+    private void NoteRejection(ErrorCode code, string message) =>
+        _rejection = (code, $"{Endpoint}: {code}. {message}".TrimEnd(), clock.Monotonic, _failures);
 
     public void Disconnect() => effects.Add(new ClientEffect.Disconnect(_number));
 
-    /// <summary>Records that the link could not be opened or has closed, and schedules the next attempt.</summary>
+    /// <summary>
+    /// Records that the connection could not be opened or has closed, and schedules the next attempt.
+    /// </summary>
     public void End(string reason)
     {
-        _trouble = $"{Endpoint}: {reason}";
+        _problem = $"{Endpoint}: {reason}";
         effects.Log(new ClientEvent.NotConnected(Endpoint, reason, _failures > options.Endpoints.Count));
         _phase = Phase.Idle;
         _failures++;
@@ -262,6 +275,6 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
         _notBefore = clock.Monotonic + backoff.BeforeReconnect(_failures, options.Endpoints.Count);
     }
 
-    /// <summary>Stops the link permanently.</summary>
+    /// <summary>Stops connecting permanently, when the client shuts down.</summary>
     public void Stop() => _phase = Phase.Stopped;
 }

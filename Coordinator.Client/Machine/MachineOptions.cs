@@ -15,7 +15,7 @@ internal sealed record MachineOptions
     public string ClientName { get; init; } = "";
     public int OpenRequestsMax { get; init; } = 1024;
 
-    /// <summary>The group that all of this machine's requests are for.</summary>
+    /// <summary>The Raft group to which this state machine sends all of its requests.</summary>
     public int Group { get; init; }
 
     /// <summary>The number of groups in the cluster, or 0 to learn it from the first Welcome frame.</summary>
@@ -26,14 +26,23 @@ internal sealed record MachineOptions
     /// </summary>
     public bool IsSingleSession { get; init; }
 
-    /// <summary>Whether a busy client moves to the leader's server.</summary>
+    /// <summary>
+    /// Whether a busy client reconnects to the server that hosts the leader, so that its requests do not have to be
+    /// forwarded.
+    /// </summary>
     public bool FollowsLeader { get; init; }
 
-    /// <summary>The maximum number of unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
-    public int StreamItemsMax { get; init; } = 4096;
+    /// <summary>
+    /// The maximum number of items that a stream buffers for its consumer. Above this limit, the watch is suspended
+    /// until the consumer catches up.
+    /// </summary>
+    public int MaxStreamItems { get; init; } = 4096;
 
-    /// <summary>The maximum size of the unconsumed items of one stream. Beyond it, the watch is suspended.</summary>
-    public long StreamBytesMax { get; init; } = 4 * 1024 * 1024;
+    /// <summary>
+    /// The maximum number of bytes that a stream buffers for its consumer. Above this limit, the watch is suspended
+    /// until the consumer catches up.
+    /// </summary>
+    public long MaxStreamBytes { get; init; } = 4 * 1024 * 1024;
 
     /// <summary>The seed of the random jitter.</summary>
     public required int Seed { get; init; }
@@ -46,54 +55,64 @@ internal sealed record MachineOptions
     /// <summary>
     /// The time without data after which a connection with an outstanding response is considered dead.
     /// </summary>
-    public TimeSpan SilenceMax => Min(SessionTtl / 4, Min(RequestTimeout / 2, TimeSpan.FromSeconds(5)));
+    public TimeSpan MaxSilence => Min(SessionTtl / 4, Min(RequestTimeout / 2, TimeSpan.FromSeconds(5)));
 
     /// <summary>
     /// Returns the timeout of a connection attempt. It starts short, so that a dead server does not cause the session
     /// to expire. It grows after all endpoints have failed, because a slow link or a busy server can need longer.
     /// </summary>
     /// <param name="rounds">The number of passes over all endpoints since the last successful response.</param>
-    public TimeSpan ConnectMax(int rounds) =>
-        Max(SilenceMax, ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
-
-    /// <summary>The interval between quorum checks for a client that only reads the server's local state.</summary>
-    public static readonly TimeSpan QuorumAskedEvery = TimeSpan.FromSeconds(15);
+    public TimeSpan MaxConnect(int rounds) =>
+        Max(MaxSilence, ExponentialBackoff.GetDelay(MaxSilence, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
     /// <summary>
-    /// Returns how long a server can go without a response from a quorum before the client leaves it. The first pass
-    /// over the servers must finish within a session's lifetime. Later passes are slower, because reconnecting only
-    /// adds load if no server has a quorum.
+    /// The interval at which the client checks that its server can reach a quorum, if the client otherwise only reads
+    /// that server's local state.
+    /// </summary>
+    public static readonly TimeSpan QuorumCheckInterval = TimeSpan.FromSeconds(15);
+
+    /// <summary>
+    /// Returns how long the client waits for a response that shows that its server can reach a quorum, before it
+    /// switches to another server. The client must be able to try every server once within a session's lifetime. After
+    /// that, it waits longer, because reconnecting only adds load if no server has a quorum.
     /// </summary>
     /// <param name="cutOffs">
-    /// The number of servers that were left for this reason since the last response from a quorum.
+    /// The number of servers that the client has left for this reason since the last response from a quorum.
     /// </param>
-    public TimeSpan QuorumSilenceMax(int cutOffs)
+    public TimeSpan MaxQuorumSilence(int cutOffs)
     {
-        // One address can resolve to several servers.
+        // Assume at least three servers, because one address can resolve to several servers.
         int rounds = cutOffs / Math.Max(Endpoints.Count, 3);
-        return ExponentialBackoff.GetDelay(SilenceMax, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
+        return ExponentialBackoff.GetDelay(MaxSilence, TimeSpan.FromSeconds(15), Math.Min(rounds, 10));
     }
 
-    /// <summary>A tick that is later than this shows that the client itself was paused.</summary>
-    public TimeSpan LateMax => SilenceMax / 4;
+    /// <summary>
+    /// The maximum expected delay of a timer tick. A longer delay shows that the client process was paused.
+    /// </summary>
+    public TimeSpan MaxLate => MaxSilence / 4;
 
     /// <summary>
-    /// The extra time that a server has to report the end of a wait before the client cancels the wait itself.
+    /// The extra time that a server has to report that an acquire request timed out, before the client cancels the
+    /// request itself.
     /// </summary>
-    public TimeSpan WaitGrace => Min(SilenceMax, TimeSpan.FromMilliseconds(500));
+    public TimeSpan WaitGrace => Min(MaxSilence, TimeSpan.FromMilliseconds(500));
 
-    /// <summary>The time that the cluster has to respond to a try, or to an acquire whose wait has ended.</summary>
-    public TimeSpan LastAnswerMax => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
+    /// <summary>
+    /// The time that the cluster has to respond to an acquire request that does not wait, or whose wait time has
+    /// elapsed.
+    /// </summary>
+    public TimeSpan MaxLastResponse => Min(RequestTimeout, Max(RequestTimeout / 5, TimeSpan.FromSeconds(2)));
 
     /// <summary>
     /// The maximum retry delay, which is short enough for several attempts within a session's lifetime.
     /// </summary>
-    public TimeSpan BackoffMax => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
+    public TimeSpan MaxBackoff => Min(SessionTtl / 6, TimeSpan.FromSeconds(2));
 
     /// <summary>
-    /// The smallest divergence of the wall clock that counts as a jump. Less is negligible even for the shortest TTL.
+    /// The smallest change in the difference between the wall clock and the monotonic clock that counts as a clock
+    /// jump. A smaller change is negligible even for the shortest TTL.
     /// </summary>
-    public static readonly TimeSpan WallJumpMin = TimeSpan.FromMilliseconds(1);
+    public static readonly TimeSpan MinWallJump = TimeSpan.FromMilliseconds(1);
 
     /// <summary>
     /// The interval between wall clock checks while a session is alive. A system sleep might be visible only on that
@@ -105,28 +124,32 @@ internal sealed record MachineOptions
     /// <summary>
     /// The time that the cluster has to confirm a session or grant whose deadline has passed only on the wall clock.
     /// </summary>
-    public TimeSpan AnswerMax => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
+    public TimeSpan MaxResponse => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
 
     /// <summary>
     /// Creates the lifetime of a session, lease or grant whose request was sent at <paramref name="sent"/>.
     /// </summary>
-    public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, AnswerMax);
+    public SessionLifetime LifetimeFrom(ClientInstant sent, TimeSpan validity) => new(sent, validity, MaxResponse);
 
-    /// <summary>The duration after which a wait is checked for a possible deadlock.</summary>
+    /// <summary>The time after which a waiting acquire request is checked for a possible deadlock.</summary>
     public TimeSpan LongWait { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The maximum time that a disposed client spends notifying the cluster.</summary>
-    public TimeSpan ShutdownMax => Min(RequestTimeout, TimeSpan.FromSeconds(2));
+    /// <summary>
+    /// The maximum time that a disposed client spends closing its sessions and releasing its leases in the cluster.
+    /// </summary>
+    public TimeSpan MaxShutdown => Min(RequestTimeout, TimeSpan.FromSeconds(2));
 
     /// <summary>
-    /// The interval at which readers that yield to another client's writer check whether that writer is still waiting.
+    /// The interval at which the client checks whether another client's writer is still waiting for a lock, while local
+    /// readers are delayed in favor of that writer.
     /// </summary>
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
     public TimeSpan Validity(TimeSpan ttl) => ttl - ttl * DriftMarginRatio - DriftMargin;
 
     /// <summary>
-    /// Returns the <see cref="Validity"/> of a hold, which is zero if the hold is shorter than the drift margin.
+    /// Returns a maximum hold time minus the safety margin for clock drift, or zero if the hold time is shorter than
+    /// the margin.
     /// </summary>
     public TimeSpan HoldValidity(TimeSpan hold) => Max(Validity(hold), TimeSpan.Zero);
 

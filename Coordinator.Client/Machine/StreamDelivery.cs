@@ -19,7 +19,7 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
 
     public void PauseIfBehind(StreamOperation stream)
     {
-        if (stream.WaitingItems <= options.StreamItemsMax && stream.WaitingBytes <= options.StreamBytesMax)
+        if (stream.WaitingItems <= options.MaxStreamItems && stream.WaitingBytes <= options.MaxStreamBytes)
             return;
         open.Withdraw(stream);
         stream.IsPaused = true;
@@ -31,16 +31,17 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     {
         stream.WaitingItems -= items;
         stream.WaitingBytes -= bytes;
-        // Resume only well below the limit, because each resume makes the server search its history.
-        if (stream.IsPaused && stream.WaitingItems <= options.StreamItemsMax / 4
-            && stream.WaitingBytes <= options.StreamBytesMax / 4)
+        // Resume the watch only when the buffer is well below its limit, because each resume makes the server search
+        // its history.
+        if (stream.IsPaused && stream.WaitingItems <= options.MaxStreamItems / 4
+            && stream.WaitingBytes <= options.MaxStreamBytes / 4)
         {
             Unpause(stream);
             open.Add(stream);
         }
     }
 
-    /// <summary>Ends a stream whose consumer has left.</summary>
+    /// <summary>Ends a stream whose consumer has stopped reading it.</summary>
     public void Withdraw(StreamOperation stream)
     {
         if (stream.IsPaused)
@@ -50,8 +51,9 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
     }
 
     /// <summary>
-    /// Ends all streams that have a position, because a different cluster is responding. The changes between that
-    /// position and the start of the new cluster are unknown, so consumers must read the data again.
+    /// Ends all watches that resume from a revision, because the client is now connected to a different cluster. The
+    /// changes between that revision and the new cluster's state are unknown, so the consumers must read the data
+    /// again.
     /// </summary>
     public void EndForeign()
     {
@@ -62,7 +64,8 @@ internal sealed class StreamDelivery(MachineOptions options, EffectList effects,
             else
                 open.Close(stream);
             callers.Complete(stream, new Completion.StreamEnded(
-                ErrorCode.Compacted, "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
+                ErrorCode.Compacted,
+                "The address now belongs to a different cluster, which does not have the watch's revisions. Read the data again and restart the watch.", 0));
         }
     }
 

@@ -6,13 +6,14 @@ using Orleans;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Writes the members of each locally led group to its <see cref="IGroupCatalogueGrain"/> when they change.
+/// Writes the members of each group whose leader is on this silo to the group's <see cref="IGroupCatalogueGrain"/>,
+/// whenever the members change.
 /// </summary>
 internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory grains, ILogger log)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    private readonly (GroupMembership?, int)[] _told = new (GroupMembership?, int)[silo.Groups.Count];
+    private readonly (GroupMembership?, int)[] _reported = new (GroupMembership?, int)[silo.Groups.Count];
 
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -21,7 +22,7 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
             try
             {
                 foreach (OrleansGroup group in silo.Groups)
-                    await TellAsync(group, stopping);
+                    await ReportAsync(group, stopping);
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
@@ -35,11 +36,11 @@ internal sealed class GroupCataloguePublisher(OrleansGroups silo, IGrainFactory 
         }
     }
 
-    private async Task TellAsync(OrleansGroup group, CancellationToken stopping)
+    private async Task ReportAsync(OrleansGroup group, CancellationToken stopping)
     {
-        if (group.Gateway.Leader()?.Status is not { } leader || _told[group.Group] == (leader.Membership, leader.FeatureLevel))
+        if (group.Gateway.Leader()?.Status is not { } leader || _reported[group.Group] == (leader.Membership, leader.FeatureLevel))
             return;
         await silo.UnlessStoppingAsync(() => grains.GetGrain<IGroupCatalogueGrain>(group.Group).TellAsync(CatalogueEntry.Of(leader))).WaitAsync(stopping);
-        _told[group.Group] = (leader.Membership, leader.FeatureLevel);
+        _reported[group.Group] = (leader.Membership, leader.FeatureLevel);
     }
 }

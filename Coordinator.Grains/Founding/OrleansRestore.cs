@@ -7,13 +7,13 @@ namespace Coordinator.Grains;
 
 /// <summary>Compares this silo's restore options with the cluster in its databases.</summary>
 /// <remarks>
-/// Invariants: the silo never joins a cluster that was created from something else. A restore by an earlier start is
-/// never mistaken for the current one. A silo without the snapshot files never creates initial peers of a restored
-/// cluster.
+/// Invariants: a silo that is configured to restore joins only a cluster that was restored from the same files and
+/// options. A restore by an earlier start is never mistaken for the current one. A silo without the snapshot files
+/// never creates initial peers of a restored cluster.
 /// </remarks>
-/// <param name="askOthers">Queries which cluster each other silo has found.</param>
+/// <param name="askOthers">Queries which cluster each other silo has found in its databases.</param>
 internal sealed class OrleansRestore(
-    ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<FoundElsewhere>>> askOthers, FoundingNotice notice)
+    ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapNotice notice)
 {
     private bool _isOfThisStart;
 
@@ -24,7 +24,10 @@ internal sealed class OrleansRestore(
     public static async Task<RestoreOrder?> ReadAsync(PeerDatabase database, CancellationToken cancellationToken) =>
         await database.ReadRestoredAsync(cancellationToken) is { } stored ? RestoreOrder.Parser.ParseFrom(stored) : null;
 
-    /// <summary>Records that no cluster exists yet, so any cluster that appears later belongs to this start.</summary>
+    /// <summary>
+    /// Records that no cluster exists yet. Any cluster that appears later was therefore not restored by an earlier
+    /// start.
+    /// </summary>
     public void SawNone() => _isOfThisStart = true;
 
     /// <summary>
@@ -42,7 +45,7 @@ internal sealed class OrleansRestore(
         string? waits = Order is not null ? await WaitsForOthersAsync(cluster, with, lacking, cancellationToken)
             : cluster.Restore is not null && lacking.Count > 0 ? RestoreAgreement.Lacking(cluster, lacking)
             : null;
-        notice.Tell(waits);
+        notice.Report(waits);
         return waits is null;
     }
 
@@ -56,15 +59,16 @@ internal sealed class OrleansRestore(
         _isOfThisStart = _isOfThisStart || lacking.Count > 0 || !await IsLedAsync(with, cancellationToken);
         if (_isOfThisStart)
             return null;
-        // A group has had a leader, so that leader's silo had found the cluster. If the silo is still alive, it reports
-        // the cluster.
+        // A group has already had a leader, so some silo has run this cluster. Query the other silos. If one of them is
+        // still running the cluster, the restore belongs to the current start.
         var clusterId = new Guid(cluster.ClusterId.Span);
-        IReadOnlyList<FoundElsewhere> others = await askOthers(cancellationToken);
+        IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
         _isOfThisStart = others.Any(other => other.ClusterId == clusterId);
         if (_isOfThisStart)
             return null;
-        return others.Where(other => !other.Answers).Select(other => other.Silo).FirstOrDefault() is { } silent
-            ? $"Cluster {clusterId} was already restored from these files, and silo {silent}, which may be running it, is not responding. If no silo is running, start this one without --restore."
+        return others.Where(other => !other.Responses).Select(other => other.Silo).FirstOrDefault() is { } unresponsive
+            ? $"Cluster {clusterId} was already restored from these files, and silo {unresponsive}, which may be running it, is not responding. "
+                + $"If no silo is running, start this one without --restore."
             : throw new GroupStartException(
                 $"An earlier start already restored cluster {clusterId} from these files, and no other silo is running it. Start without --restore.");
     }

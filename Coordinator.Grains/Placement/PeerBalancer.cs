@@ -13,7 +13,7 @@ namespace Coordinator.Grains;
 internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
 {
     /// <summary>The maximum number of groups that move a peer concurrently.</summary>
-    private const int MovesMax = 16;
+    private const int MaxMoves = 16;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
@@ -40,25 +40,28 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
 
     private async Task LookAsync(CancellationToken stopping)
     {
-        // Exclude silos that cannot reach all databases. They receive peers only through initial placement.
-        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.CanRunNoLess(host.Silo))];
+        // Exclude silos that reach fewer databases than this silo or that run too old a version. Balancing never moves
+        // peers to them.
+        ZonedSilo<SiloAddress>[] hosts = [.. whereabouts.PeerSilos().Where(host => silo.IsAtLeastAsCapable(host.Silo))];
         IReadOnlyList<PeerMove<SiloAddress>> moves = PeerPlacementPolicy.Moves(
             silo.Address, hosts, ActivePeers(),
-            peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MovesMax);
+            peer => silo.Groups[peer.Group].Gateway.Leader()?.Peer == peer.Peer, MaxMoves);
         if (moves.Count == 0)
         {
             _unevenSince = 0;
             return;
         }
-        // Wait before moving. Each move briefly costs the group a peer, and a silo that has just joined may leave
-        // again.
+        // Move peers only after the imbalance has lasted for BalanceDelay. Each move makes a peer briefly unavailable,
+        // and a silo that has just joined may leave again.
         if (_unevenSince == 0)
             _unevenSince = silo.Time.GetTimestamp();
         if (silo.Time.GetElapsedTime(_unevenSince) >= silo.Options.BalanceDelay)
             await Task.WhenAll(moves.Select(move => MoveAsync(move, stopping)));
     }
 
-    /// <summary>Returns the placement of the peers in groups whose peers are all active.</summary>
+    /// <summary>
+    /// Returns the silo on which each peer runs. Only groups whose peers are all active are included.
+    /// </summary>
     private Dictionary<PeerKey, SiloAddress> ActivePeers() => silo.RemotePeers.ActivePeers()
         .GroupBy(one => one.Key.Group).Where(group => group.Count() == silo.Locations.PeersOf(group.Key).Count)
         .SelectMany(group => group).ToDictionary();

@@ -4,11 +4,12 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Wraps the application's membership table, and passes all reads and writes through <see cref="SiloSigns"/>.
+/// Wraps the application's Orleans membership table so that wrong clocks cannot cause silos to be declared dead. All
+/// reads and writes pass through <see cref="SiloSigns"/>.
 /// </summary>
 /// <remarks>
-/// Invariant: the stored rows are the same as an ordinary silo would store, except for the process mark after the host
-/// name and for votes beyond those required to declare a silo dead.
+/// Invariant: the stored rows are the same as an ordinary silo would store, with two exceptions. A process identifier
+/// is appended to the host name, and votes beyond those required to declare a silo dead are omitted.
 /// </remarks>
 /// <param name="votesForDeath">The number of votes that declare a silo dead.</param>
 internal sealed class ObservedMembershipTable(IMembershipTable table, MembershipRollback rollback, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)
@@ -24,10 +25,10 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
         table.CleanupDefunctSiloEntriesAsync(beforeDate, cancellationToken);
 
     public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken) =>
-        Tell(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
+        Report(await table.ReadRowAsync(key, cancellationToken), isWhole: false);
 
     public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken) =>
-        Tell(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
+        Report(await rollback.ReadAllAsync(cancellationToken), isWhole: true);
 
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken) =>
         table.InsertRowAsync(SiloSigns.Mark(entry), tableVersion, cancellationToken);
@@ -56,11 +57,11 @@ internal sealed class ObservedMembershipTable(IMembershipTable table, Membership
 
     public Task UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry, default);
 
-    private MembershipTableData Tell(MembershipTableData stored, bool isWhole)
+    private MembershipTableData Report(MembershipTableData stored, bool isWhole)
     {
-        MembershipTableData told = signs.Take(stored, isWhole);
-        foreach ((MembershipEntry entry, _) in told.Members)
+        MembershipTableData reported = signs.Take(stored, isWhole);
+        foreach ((MembershipEntry entry, _) in reported.Members)
             SiloSigns.LeaveUndecided(entry, own.SiloAddress, votesForDeath);
-        return told;
+        return reported;
     }
 }

@@ -1,12 +1,13 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Counts the grain calls that must complete before a silo announces that it is stopping. After that announcement, the
-/// last silo cannot place grains, and Orleans logs an error for each call that needs one. This type is thread-safe.
+/// Counts the grain calls that must complete before a silo announces that it is stopping. If it is the last silo,
+/// Orleans cannot place grains after that announcement and logs an error for each call that would activate a grain.
+/// This type is thread-safe.
 /// </summary>
 internal sealed class OpenCalls
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
     private TaskCompletionSource? _none;
@@ -37,12 +38,12 @@ internal sealed class OpenCalls
     }
 
     /// <summary>Waits until no call is pending or the timeout has elapsed.</summary>
-    public async Task DrainAsync(TimeSpan patience)
+    public async Task DrainAsync(TimeSpan timeout)
     {
         Task none;
         lock (_gate)
             none = _count == 0 ? Task.CompletedTask : (_none ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-        await none.WaitAsync(patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await none.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public readonly struct Scope(OpenCalls calls) : IDisposable

@@ -9,15 +9,17 @@ namespace Coordinator.Grains;
 /// unresponsive for a few seconds. A silo that was only paused learns of this when it next reads the membership table,
 /// which can take a minute.
 /// </summary>
-/// <remarks>Invariant: after such a pause, the silo is not ready until it has read the table.</remarks>
+/// <remarks>
+/// Invariant: after a long pause, the silo does not report itself as ready until it has read the membership table.
+/// </remarks>
 internal sealed class OwnMembershipMonitor(
     IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger log)
 {
     /// <summary>
-    /// The longest pause that needs no membership check. It is shorter than the time after which an unresponsive silo
-    /// is declared dead.
+    /// The longest time for which the process can be paused without having to check its cluster membership afterward.
+    /// It is shorter than the time after which an unresponsive silo is declared dead.
     /// </summary>
-    internal static readonly TimeSpan StillMax = TimeSpan.FromSeconds(2);
+    internal static readonly TimeSpan MaxStill = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
@@ -30,7 +32,7 @@ internal sealed class OwnMembershipMonitor(
     /// </summary>
     public string? Doubt() =>
         silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."
-        : Still > StillMax ? "This silo was paused and is checking whether the other silos have declared it dead."
+        : Still > MaxStill ? "This silo was paused and is checking whether the other silos have declared it dead."
         : null;
 
     public async Task RunAsync(CancellationToken stopping)
@@ -39,7 +41,7 @@ internal sealed class OwnMembershipMonitor(
         Moved();
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            if (Still <= StillMax || await IsMemberAsync(stopping))
+            if (Still <= MaxStill || await IsMemberAsync(stopping))
                 Moved();
         }
     }

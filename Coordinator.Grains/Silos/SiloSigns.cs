@@ -6,28 +6,31 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Tracks each silo's heartbeats in the membership table independently of wall clocks. This type is thread-safe.
+/// Tracks each silo's heartbeats in the Orleans membership table independently of wall clocks. This type is
+/// thread-safe.
 /// </summary>
 /// <remarks>
-/// Orleans compares the time that a silo wrote with the local clock, and does not require the vote of a silo that
-/// appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
-/// <para>Invariants: a silo counts as stale only after this silo has seen its heartbeat unchanged for
-/// <see cref="WatchedMin"/>. Time during which this silo did not read the table is not counted.</para>
+/// Orleans compares the heartbeat time that a silo wrote with the local clock, and does not require the vote of a silo
+/// that appears stale. A silo whose clock is ahead could therefore declare all other silos dead without their votes.
+/// <para>Invariants: another silo counts as stale only after this silo has seen that silo's heartbeat unchanged for
+/// <see cref="MinWatched"/>. Time during which this silo did not read the table is not counted.</para>
 /// </remarks>
 internal sealed class SiloSigns(TimeProvider time)
 {
     /// <summary>
-    /// The minimum observation time before a silo counts as stale, which is two missed heartbeats regardless of any
-    /// clock.
+    /// The minimum time for which a silo's heartbeat must be seen unchanged before the silo counts as stale. It equals
+    /// two heartbeat intervals and does not depend on any wall clock.
     /// </summary>
-    public static readonly TimeSpan WatchedMin = 2 * MembershipSettings.SignOfLife;
+    public static readonly TimeSpan MinWatched = 2 * MembershipSettings.AliveInterval;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<SiloAddress, Sign> _signs = [];
     private long? _readAt;
 
-    /// <summary>Records the stored rows.</summary>
-    /// <param name="isWhole">Whether the data is the whole table, so that missing silos have been removed.</param>
+    /// <summary>Records the rows that were read from the membership table.</summary>
+    /// <param name="isWhole">
+    /// Whether the data is the whole table, in which case silos that are missing from it are forgotten.
+    /// </param>
     /// <returns>The same rows for Orleans, with their times converted to this silo's clock.</returns>
     public MembershipTableData Take(MembershipTableData stored, bool isWhole)
     {
@@ -38,7 +41,7 @@ internal sealed class SiloSigns(TimeProvider time)
             foreach ((MembershipEntry entry, _) in stored.Members)
             {
                 if (!_signs.TryGetValue(entry.SiloAddress, out Sign? sign))
-                    _signs[entry.SiloAddress] = sign = new Sign(entry) { Silent = AtFirst(entry, now) };
+                    _signs[entry.SiloAddress] = sign = new Sign(entry) { Unresponsive = AtFirst(entry, now) };
                 else if (sign.Stored.IAmAliveTime != entry.IAmAliveTime)
                     sign.Renew();
                 sign.Stored = entry;
@@ -49,16 +52,19 @@ internal sealed class SiloSigns(TimeProvider time)
                     _signs.Remove(gone);
             }
             return new MembershipTableData(
-                [.. stored.Members.Select(row => Tuple.Create(_signs[row.Item1.SiloAddress].Tell(now), row.Item2))], stored.Version);
+                [.. stored.Members.Select(row => Tuple.Create(_signs[row.Item1.SiloAddress].Report(now), row.Item2))], stored.Version);
         }
     }
 
-    /// <summary>Returns a copy of this silo's new row with the process mark appended to the host name.</summary>
+    /// <summary>
+    /// Returns a copy of this silo's new membership row, with the identifier of this process appended to the host name.
+    /// </summary>
     public static MembershipEntry Mark(MembershipEntry own) =>
         Copy(own, $"{own.HostName} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
 
     /// <summary>
-    /// Prepares a row that Orleans changed for writing, by replacing the converted values with the stored ones.
+    /// Prepares a membership row that Orleans has changed for writing. The host name and times that <see cref="Take"/>
+    /// converted are replaced with the originally stored values.
     /// </summary>
     /// <param name="own">This silo's address. Only this silo's row keeps its new heartbeat time.</param>
     public MembershipEntry Restore(MembershipEntry changed, SiloAddress own)
@@ -74,18 +80,18 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Trims the votes against a silo to fewer than are required to declare it dead, and removes this silo's vote,
-    /// which is cast again each time.
+    /// Reduces the votes against a silo to fewer than are required to declare it dead. This silo's own vote is removed,
+    /// because Orleans casts it again each time.
     /// </summary>
     /// <remarks>
-    /// With clock skew, the second voter may have treated the first vote as expired. Orleans treats a silo that has
-    /// enough votes but is not dead as an internal error and terminates the process. One wrong clock would then
-    /// terminate all other silos.
+    /// With clock skew, a row can have enough votes without being marked dead, because the second voter treated the
+    /// first vote as expired. Orleans treats such a row as an internal error and terminates the process. One wrong
+    /// clock would then terminate all other silos.
     /// </remarks>
-    public static void LeaveUndecided(MembershipEntry told, SiloAddress own, int votesForDeath)
+    public static void LeaveUndecided(MembershipEntry reported, SiloAddress own, int votesForDeath)
     {
-        if (told.SuspectTimes is { } votes)
-            told.SuspectTimes = [.. votes.Where(vote => !vote.Item1.Equals(own)).OrderByDescending(vote => vote.Item2).Take(votesForDeath - 1)];
+        if (reported.SuspectTimes is { } votes)
+            reported.SuspectTimes = [.. votes.Where(vote => !vote.Item1.Equals(own)).OrderByDescending(vote => vote.Item2).Take(votesForDeath - 1)];
     }
 
     /// <summary>
@@ -115,10 +121,10 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>Returns whether the silo has written no heartbeat for so long that it counts as stale.</summary>
-    public bool IsSilent(SiloAddress silo)
+    public bool IsUnresponsive(SiloAddress silo)
     {
         lock (_gate)
-            return _signs.GetValueOrDefault(silo) is { } sign && sign.Silent > MembershipSettings.SilenceMax;
+            return _signs.GetValueOrDefault(silo) is { } sign && sign.Unresponsive > MembershipSettings.MaxSilence;
     }
 
     private void AddSilence()
@@ -127,16 +133,17 @@ internal sealed class SiloSigns(TimeProvider time)
         TimeSpan passed = _readAt is { } before ? time.GetElapsedTime(before, now) : TimeSpan.Zero;
         _readAt = now;
         foreach (Sign sign in _signs.Values)
-            sign.Silent += passed < WatchedMin ? passed : WatchedMin;
+            sign.Unresponsive += passed < MinWatched ? passed : MinWatched;
     }
 
     /// <summary>
-    /// Estimates the age of a heartbeat on first sight from the wall clocks, so that a silo that has been gone for
-    /// hours is not waited for long. The estimate is capped, so that a live silo has time to write another heartbeat.
+    /// Estimates from the wall clocks how old a silo's heartbeat is when its row is first read. This avoids a long wait
+    /// for a silo that has been gone for hours. The estimate is capped, so that a live silo has time to write another
+    /// heartbeat before it counts as stale.
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {
-        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.SilenceMax - WatchedMin;
+        TimeSpan said = now - entry.IAmAliveTime, most = MembershipSettings.MaxSilence - MinWatched;
         return said < TimeSpan.Zero ? TimeSpan.Zero : said < most ? said : most;
     }
 
@@ -165,32 +172,32 @@ internal sealed class SiloSigns(TimeProvider time)
 
         public MembershipEntry Stored { get; set; } = stored;
 
-        public TimeSpan Silent { get; set; }
+        public TimeSpan Unresponsive { get; set; }
 
         public bool IsRenewed { get; private set; }
 
         /// <summary>
-        /// The silo's process mark, or <see langword="null"/> if the row was written by a version that does not store
-        /// one.
+        /// The identifier of the silo's process, or <see langword="null"/> if the membership row was written by a
+        /// version that does not store one.
         /// </summary>
         public string? Process => Stored.HostName?.Split(' ') is [_, var process] ? process : null;
 
-        public void Renew() => (Silent, IsRenewed) = (TimeSpan.Zero, true);
+        public void Renew() => (Unresponsive, IsRenewed) = (TimeSpan.Zero, true);
 
-        public MembershipEntry Tell(DateTime now)
+        public MembershipEntry Report(DateTime now)
         {
-            DateTime alive = now - Silent;
-            MembershipEntry told = Copy(
+            DateTime alive = now - Unresponsive;
+            MembershipEntry reported = Copy(
                 Stored, Stored.HostName?.Split(' ')[0] ?? "", Stored.StartTime < alive ? Stored.StartTime : alive, alive);
-            for (int vote = 0; vote < told.SuspectTimes?.Count; vote++)
+            for (int vote = 0; vote < reported.SuspectTimes?.Count; vote++)
             {
-                (SiloAddress voter, DateTime at) = told.SuspectTimes[vote];
+                (SiloAddress voter, DateTime at) = reported.SuspectTimes[vote];
                 if (at > now && !_futureVotes.ContainsKey((voter, at)))
                     _futureVotes[(voter, at)] = now;
                 if (_futureVotes.TryGetValue((voter, at), out DateTime heard))
-                    told.SuspectTimes[vote] = Tuple.Create(voter, heard);
+                    reported.SuspectTimes[vote] = Tuple.Create(voter, heard);
             }
-            return told;
+            return reported;
         }
     }
 }

@@ -15,8 +15,9 @@ namespace Coordinator.Silo.Links;
 /// </summary>
 internal sealed class LinkEndpoint : IAsyncDisposable
 {
-    // The number of unauthenticated connections that are allowed in addition to the links.
-    private const int StrangersMax = 64;
+    // The number of connections that the listener allows in addition to those from the configured silos. It limits
+    // unauthenticated connections.
+    private const int MaxUnauthenticatedConnections = 64;
 
     private readonly WebApplication _app;
     private readonly LinkContext _context;
@@ -70,8 +71,8 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         kestrel.Limits.MaxRequestHeadersTotalSize = 8 * 1024;
         kestrel.Limits.RequestHeadersTimeout = _context.Options.HandshakeTimeout;
         kestrel.Limits.KeepAliveTimeout = _context.Options.HandshakeTimeout;
-        kestrel.Limits.MaxConcurrentConnections = StrangersMax + (2 * _context.Options.Peers.Count);
-        kestrel.Limits.MaxConcurrentUpgradedConnections = StrangersMax + (2 * _context.Options.Peers.Count);
+        kestrel.Limits.MaxConcurrentConnections = MaxUnauthenticatedConnections + (2 * _context.Options.Peers.Count);
+        kestrel.Limits.MaxConcurrentUpgradedConnections = MaxUnauthenticatedConnections + (2 * _context.Options.Peers.Count);
         kestrel.Listen(_context.Options.Listen, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;
@@ -103,11 +104,12 @@ internal sealed class LinkEndpoint : IAsyncDisposable
         await AcceptAsync(socket, http.Connection.RemoteIpAddress?.ToString() ?? "an unknown address");
     }
 
-    // Closing with unread data would reset the connection, which could discard the verdict before the caller reads it.
+    // Read until the other side closes. Closing with unread data would reset the TCP connection, which could discard
+    // the handshake response before the other side reads it.
     private static async Task DrainUntilClosedAsync(WebSocket socket, CancellationToken deadline)
     {
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, deadline);
-        byte[] ignored = new byte[LinkLimits.HandshakeMessageBytesMax];
+        byte[] ignored = new byte[LinkLimits.MaxHandshakeMessageBytes];
         while ((await socket.ReceiveAsync(ignored.AsMemory(), deadline)).MessageType != WebSocketMessageType.Close)
         {
         }

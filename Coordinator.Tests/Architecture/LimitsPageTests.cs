@@ -55,9 +55,9 @@ public sealed class LimitsPageTests
         [nameof(AccessRules.GroupsMax) + " of an identity"] = ("Groups per identity", Number(AccessRules.GroupsMax)),
         [nameof(AccessRules.AuditKeptMax)] = ("Audit records", Number(AccessRules.AuditKeptMax)),
         [nameof(QuotaRules.QuotasMax)] = ("Quotas |", Number(QuotaRules.QuotasMax)),
-        [nameof(AccessTokenTable.TokensMax)] = ("Access tokens", Number(AccessTokenTable.TokensMax)),
+        [nameof(AccessTokenTable.MaxTokens)] = ("Access tokens", Number(AccessTokenTable.MaxTokens)),
 
-        [nameof(HoldingTable.KeptOutMax)] = ("Names blocked by", Number(HoldingTable.KeptOutMax)),
+        [nameof(HoldingTable.MaxKeptOut)] = ("Names blocked by", Number(HoldingTable.MaxKeptOut)),
         [nameof(ReplicaOptions.ConfigurationLimit)] = ("Configuration size", Bytes(ReplicaOptions.ConfigurationLimit)),
         [nameof(ReplicaOptions.StateBytesMax)] = ("Total state", Bytes(new ReplicaOptions().StateBytesMax)),
 
@@ -68,7 +68,8 @@ public sealed class LimitsPageTests
     };
 
     /// <summary>
-    /// Internal limits that users never encounter. They control how pages and connection data are split.
+    /// Internal limits that need no documentation because users never encounter them. They control how results and
+    /// network messages are split into parts.
     /// </summary>
     private static readonly string[] Inner =
         [nameof(Limits.PageBytesMax), nameof(Limits.ProtocolVersion), nameof(Limits.MessageBytesMax), nameof(Limits.FragmentBytesMax)];

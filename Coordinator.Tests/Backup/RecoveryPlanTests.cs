@@ -11,7 +11,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Backup;
 
 /// <summary>
-/// Tests recovery plans against logs with known results. Groups have five peers, and log entries start at index 11.
+/// Tests which surviving log a recovery plan chooses after a group has lost peers. Groups have five peers, and log
+/// entries start at index 11.
 /// </summary>
 public sealed class RecoveryPlanTests
 {
@@ -55,7 +56,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_survivor_with_a_newer_snapshot_is_chosen_over_a_lagging_survivor()
+    public void A_surviving_peer_with_a_newer_snapshot_is_chosen_over_a_lagging_peer()
     {
         Survivor ahead = Peer(2, Base + 5, commit: Base + 5, new Term(2));
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1), ahead);
@@ -65,14 +66,14 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_database_with_several_groups_requires_a_group_and_each_is_planned_separately()
+    public void Recovery_from_a_database_with_several_groups_requires_the_group_option_and_plans_only_that_group()
     {
         Survivor first = Peer(1, commit: 11, 1, 1), other = Peer(1, commit: 11, 1);
         (int one, int two) = (first.Key.Group, first.Key.Group + 1);
         other = other with { Stored = other.Stored with { Key = new PeerKey(two, other.Key.Peer) } };
         var database = new SurvivingDatabase("db", first.ClusterId, [first, other], [new DamagedPeer("db", new PeerKey(two, new PeerId(2)), "why")]);
-        RecoveryException refused = Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([database]));
-        Assert.Contains("--group", refused.Message, StringComparison.Ordinal);
+        RecoveryException rejected = Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([database]));
+        Assert.Contains("--group", rejected.Message, StringComparison.Ordinal);
         RecoveryPlan plan = RecoveryPlan.Of([database.OfGroup(one)]);
         Assert.Equal((one, first), (plan.Group, plan.Best));
         Assert.Empty(plan.Damaged);
@@ -80,7 +81,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Three_survivors_of_five_still_have_a_quorum()
+    public void Three_surviving_peers_of_five_still_have_a_quorum()
     {
         RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), Peer(5, 11, 1));
         Assert.Equal((true, false), (plan.HasQuorum, plan.LostCouldCommit));
@@ -93,9 +94,9 @@ public sealed class RecoveryPlanTests
         try
         {
             Survivor old = Peer(5, 11, 1, 1);
-            await WitnessAsync(folder, old, old.Stored.WriteSeq);
+            await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq);
             Assert.Null(Compared(old, folder).WentBack);
-            await WitnessAsync(folder, old, old.Stored.WriteSeq + 1);
+            await DurabilityMarkerAsync(folder, old, old.Stored.WriteSeq + 1);
             old = Compared(old, folder);
 
             RecoveryPlan plan = Plan(Peer(1, 11, 1), Peer(2, 11, 1), old);
@@ -110,7 +111,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_peer_with_an_unlisted_storage_id_does_not_count_toward_the_quorum()
+    public void A_peer_whose_storage_id_is_not_in_the_membership_does_not_count_toward_the_quorum()
     {
         Survivor replaced = Peer(5, 11, 1);
         replaced = replaced with { Stored = replaced.Stored with { StorageId = new Guid("99999999-0000-0000-0000-000000000000") } };
@@ -131,12 +132,13 @@ public sealed class RecoveryPlanTests
     public void Mixed_clusters_duplicate_peers_and_missing_peers_are_rejected_with_the_reason()
     {
         Survivor one = Peer(1, 11, 1);
-        Assert.Contains("different clusters", Refusal([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
-        Assert.Contains("so one of them is a copy", Refusal([one], [one]), StringComparison.Ordinal);
-        Assert.Contains("contain no peer of the requested group", Refusal(), StringComparison.Ordinal);
+        Assert.Contains("different clusters", Rejection([one], [one with { ClusterId = Guid.Empty }]), StringComparison.Ordinal);
+        Assert.Contains("so one of them is a copy", Rejection([one], [one]), StringComparison.Ordinal);
+        Assert.Contains("contain no peer of the requested group", Rejection(), StringComparison.Ordinal);
         var damaged = new SurvivingDatabase("b", one.ClusterId, [], [new DamagedPeer("b", one.Key, "table log: checksum")]);
         Assert.Contains(
-            "All peers are corrupt. Peer 3/1 in b: table log: checksum", Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
+            "All peers are corrupt. Peer 3/1 in b: table log: checksum",
+            Assert.Throws<RecoveryException>(() => RecoveryPlan.Of([damaged])).Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -145,12 +147,12 @@ public sealed class RecoveryPlanTests
         Survivor one = Peer(1, 11, 1);
         var raise = new Command { RaiseFeatureLevel = new RaiseFeatureLevel { Level = FeatureLevels.Known + 1 } };
         one = one with { Stored = one.Stored with { Entries = [Entry(11, 1, raise)] } };
-        var refused = Assert.Throws<RecoveryException>(() => Plan(one));
-        Assert.Contains("Use a newer version", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<RecoveryException>(() => Plan(one));
+        Assert.Contains("Use a newer version", rejected.Message, StringComparison.Ordinal);
     }
 
-    private static Task<StorageMark> WitnessAsync(DirectoryInfo folder, Survivor of, long writeSeq) =>
-        new WitnessFile(folder.FullName, of.Stored.StorageId).WriteAsync(
+    private static Task<StorageMark> DurabilityMarkerAsync(DirectoryInfo folder, Survivor of, long writeSeq) =>
+        new DurabilityMarkerFile(folder.FullName, of.Stored.StorageId).WriteAsync(
             new StorageWitness(new StorageMark(of.Stored.StorageId, of.Stored.Epoch, writeSeq), new DatabaseMoment(1, 1, 1)),
             CancellationToken.None);
 
@@ -160,13 +162,13 @@ public sealed class RecoveryPlanTests
     private static RecoveryPlan Plan(params Survivor[] survivors) => RecoveryPlan.Of(
         [.. survivors.Select(one => new SurvivingDatabase(one.Source, one.ClusterId, [one], []))]);
 
-    private static string Refusal(params Survivor[][] databases) => Assert.Throws<RecoveryException>(() => RecoveryPlan.Of(
+    private static string Rejection(params Survivor[][] databases) => Assert.Throws<RecoveryException>(() => RecoveryPlan.Of(
         [.. databases.Select((survivors, i) => new SurvivingDatabase($"{i}", survivors[0].ClusterId, survivors, []))])).Message;
 
     private static Survivor Peer(long id, long commit, params long[] terms) => Peer(id, commit, Five, terms);
 
     /// <summary>
-    /// Creates a survivor whose log entries start at index 11. Each entry writes its index to the same key.
+    /// Creates a surviving peer whose log entries start at index 11. Each entry writes its index to the same key.
     /// </summary>
     /// <param name="terms">The term of each entry.</param>
     private static Survivor Peer(long id, long commit, PeerId[] voters, params long[] terms)
@@ -176,7 +178,7 @@ public sealed class RecoveryPlanTests
         return blank with { Stored = blank.Stored with { Entries = entries } };
     }
 
-    /// <summary>Creates a survivor that has a snapshot and no log entries.</summary>
+    /// <summary>Creates a surviving peer that has a snapshot and no log entries.</summary>
     private static Survivor Peer(long id, long index, long commit, Term term, PeerId[]? voters = null)
     {
         voters ??= Five;

@@ -45,7 +45,7 @@ public sealed class SnapshotFileTests
     }
 
     [Fact]
-    public void A_file_that_spans_several_pieces_round_trips()
+    public void A_snapshot_file_that_is_written_in_several_chunks_round_trips()
     {
         var group = new State.Group();
         for (int i = 0; i < 20; i++)
@@ -88,8 +88,8 @@ public sealed class SnapshotFileTests
     {
         byte[] file = SavedStates.FileOf(SavedStates.Small());
         file[at] ^= 1;
-        var refused = Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(Sealed(file)));
-        Assert.Contains("header does not match the state", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<InvalidDataException>(() => SnapshotFile.Parse(Sealed(file)));
+        Assert.Contains("header does not match the state", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -3,30 +3,33 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests waiting, cancellation and release (rule 16), and the client's local queue.</summary>
+/// <summary>
+/// Tests how the client waits for a lock, cancels the wait and releases the lock (safety rule 16). Also tests the local
+/// queue, in which callers of one client wait for the same lock.
+/// </summary>
 public sealed class AcquireTests
 {
     private static readonly TimeSpan FiveSeconds = TimeSpan.FromSeconds(5);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void An_acquire_is_first_sent_with_the_remaining_wait_time()
+    public void An_acquire_request_that_is_sent_late_carries_only_the_remaining_wait_time()
     {
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         _host.Pass(TimeSpan.FromSeconds(2));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(3_000_000, _host.Take().Command.AcquireLock.WaitUs);
     }
 
     [Fact]
-    public void An_acquire_whose_wait_elapsed_before_it_was_sent_is_still_tried_once()
+    public void An_acquire_request_whose_timeout_elapsed_before_it_was_sent_is_still_tried_once()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(1)));
         _host.Pass(TimeSpan.FromSeconds(1.5));
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(0, _host.Take().Command.AcquireLock.WaitUs);
     }
 
@@ -43,131 +46,132 @@ public sealed class AcquireTests
     public void An_acquire_completes_as_not_acquired_when_the_server_reports_it()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Answer(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
+        _host.Response(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_queued_response_does_not_complete_the_acquire()
+    public void An_acquire_request_stays_pending_when_the_server_reports_that_it_is_queued()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Answer(frame, Outcome.Queued);
+        _host.Response(frame, Outcome.Queued);
         Assert.Empty(_host.Completed);
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void If_the_server_is_unresponsive_at_the_timeout_not_acquired_is_reported_only_after_the_cancel()
+    public void A_timed_out_acquire_request_reports_not_acquired_only_after_the_server_confirms_the_cancellation()
     {
         var (caller, cancel) = TimeOut();
         Assert.False(cancel.Command.CancelWait.ReleaseIfGranted);
         Assert.Equal(1, cancel.Command.CancelWait.RequestId);
         Assert.Equal(2, cancel.Command.RequestId);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_grant_that_precedes_the_cancel_is_returned_to_the_caller()
+    public void A_lock_granted_before_the_cancel_request_arrives_is_returned_to_the_caller()
     {
         var (caller, cancel) = TimeOut();
-        _host.Answer(cancel, Outcome.Granted, 42);
+        _host.Response(cancel, Outcome.Granted, 42);
         Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
     [Fact]
-    public void A_cancel_is_retried_across_connections_until_it_gets_a_response()
+    public void A_cancel_request_is_retried_across_connections_until_it_gets_a_response()
     {
         var (caller, cancel) = TimeOut();
         _host.Disconnect();
         _host.Connect();
         ClientFrame again = _host.TakeNext(frame => frame.Command is { CancelWait: not null });
         Assert.Equal(cancel, again);
-        _host.Answer(again, ErrorCode.NoQuorum);
+        _host.Response(again, ErrorCode.NoQuorum);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         again = _host.TakeNext(frame => frame.Command is { CancelWait: not null });
         Assert.Equal(cancel, again);
-        _host.Answer(again, Outcome.Cancelled);
+        _host.Response(again, Outcome.Cancelled);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_canceled_acquire_completes_immediately_and_its_wait_is_withdrawn()
+    public void A_canceled_acquire_call_completes_immediately_and_cancels_its_wait_on_the_server()
     {
         var (operation, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
         AssertNothingIsOpen();
     }
 
     [Theory]
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
-    public void A_grant_that_the_cancel_released_needs_no_separate_release(Outcome outcome)
+    public void A_lock_that_the_cancel_request_released_needs_no_separate_release_request(Outcome outcome)
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
-        _host.Answer(frame, Outcome.Granted, 42);
-        _host.Answer(cancel, outcome, 42);
+        _host.Response(frame, Outcome.Granted, 42);
+        _host.Response(cancel, outcome, 42);
         Assert.Empty(_host.Sent);
         AssertNothingIsOpen();
     }
 
     [Fact]
-    public void A_grant_that_the_cancel_did_not_find_is_released_separately()
+    public void A_lock_that_the_cancel_request_did_not_release_is_released_by_a_separate_request()
     {
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
-        _host.Answer(frame, Outcome.Granted, 42);
-        // The cluster keeps the result of the acquire until the cancel has a response.
+        _host.Response(frame, Outcome.Granted, 42);
+        // The client must not let the cluster discard the result of the acquire request before the cancel request has a
+        // response.
         _host.Submit(new AcquireOperation("another", TimeSpan.Zero));
         ClientFrame other = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(frame.Command.RequestId, other.Command.AnsweredBelow);
-        _host.Answer(other, ErrorCode.LockNotAcquired);
-        _host.Answer(cancel, ErrorCode.NotWaiting);
+        _host.Response(other, ErrorCode.LockNotAcquired);
+        _host.Response(cancel, ErrorCode.NotWaiting);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(42, release.Command.ReleaseLock.Token);
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         AssertNothingIsOpen();
     }
 
     [Fact]
-    public void A_grant_found_by_a_cancel_after_the_caller_canceled_is_released()
+    public void A_lock_granted_during_a_timeout_is_released_if_the_caller_has_canceled_in_the_meantime()
     {
         AcquireOperation? operation = null;
         var (_, cancel) = TimeOut(started => operation = started);
         _host.Cancel(operation!);
-        _host.Answer(cancel, Outcome.Granted, 42);
+        _host.Response(cancel, Outcome.Granted, 42);
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
     }
 
     [Fact]
-    public void If_a_cancel_finds_no_wait_the_acquire_is_resent_before_the_next_cancel()
+    public void If_a_cancel_request_finds_no_waiter_the_client_resends_the_acquire_request_and_cancels_again()
     {
         var (operation, _, acquire) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
-        _host.Answer(acquire, ErrorCode.NoQuorum);
+        _host.Response(acquire, ErrorCode.NoQuorum);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        // An earlier copy of the acquire may still reach the log. After it is resent, the acquire either has a result
-        // or can be canceled.
-        _host.Answer(cancel, ErrorCode.NotWaiting);
+        // An earlier copy of the acquire request may still reach the log. The client resends the request so that it
+        // either gets a result or has a wait that it can cancel.
+        _host.Response(cancel, ErrorCode.NotWaiting);
         Assert.Equal(acquire, _host.Take());
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         ClientFrame second = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal(3, second.Command.RequestId);
-        _host.Answer(second, Outcome.Cancelled);
+        _host.Response(second, Outcome.Cancelled);
         AssertNothingIsOpen();
     }
 
     [Fact]
-    public void An_acquire_canceled_before_it_was_sent_leaves_no_request_or_timer()
+    public void An_acquire_request_canceled_before_it_was_sent_leaves_no_pending_request_or_timer()
     {
         AcquireOperation operation = new("a", FiveSeconds);
         object caller = _host.Submit(operation);
@@ -182,27 +186,27 @@ public sealed class AcquireTests
     public void Canceling_after_the_grant_has_no_effect()
     {
         var (operation, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         _host.Cancel(operation);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
-    public void An_acquire_whose_session_is_lost_while_waiting_is_queued_again_in_a_new_session()
+    public void A_waiting_acquire_request_is_queued_again_in_a_new_session_when_its_session_is_lost()
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal((8, 1), (again.Command.SessionId, again.Command.RequestId));
-        _host.Answer(again, Outcome.Granted, 50);
+        _host.Response(again, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void An_acquire_whose_session_is_lost_after_the_timeout_completes_as_not_acquired()
+    public void A_timed_out_acquire_request_completes_as_not_acquired_when_its_session_is_lost()
     {
         var (caller, _) = TimeOut();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -227,7 +231,7 @@ public sealed class AcquireTests
     [InlineData(1, 2)]
     [InlineData(5, 5)]
     [InlineData(60, 10)]
-    public void An_acquire_that_never_reaches_the_cluster_times_out_after_its_wait_clamped_to_2_to_10_seconds(int wait, int end)
+    public void Without_a_connection_an_acquire_request_fails_after_its_timeout_clamped_to_between_2_and_10_seconds(int wait, int end)
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(wait)));
         _host.Disconnect("refused");
@@ -258,7 +262,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void An_acquire_that_loses_its_connection_times_out_soon_after_its_wait_elapses()
+    public void An_acquire_request_that_loses_its_connection_fails_soon_after_its_timeout()
     {
         var (_, caller, _) = _host.StartAcquire(TimeSpan.FromSeconds(1));
         _host.Disconnect();
@@ -269,14 +273,14 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void A_wait_that_another_party_canceled_is_requested_again()
+    public void An_acquire_request_is_sent_again_if_another_party_canceled_its_wait()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Answer(frame, Outcome.Cancelled);
+        _host.Response(frame, Outcome.Cancelled);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(2, again.Command.RequestId);
-        _host.Answer(again, Outcome.Granted, 42);
+        _host.Response(again, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -286,13 +290,13 @@ public sealed class AcquireTests
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
         ClientFrame release = _host.Take();
-        _host.Answer(release, ErrorCode.NoQuorum);
+        _host.Response(release, ErrorCode.NoQuorum);
         _host.Disconnect();
         _host.PassTicking(TimeSpan.FromSeconds(9));
         Assert.Empty(_host.Lost);
         _host.Connect();
         Assert.Equal(release, _host.TakeNext(frame => frame.Command is not null));
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
     }
 
@@ -304,17 +308,17 @@ public sealed class AcquireTests
     {
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
-        _host.Answer(_host.Take(), error);
+        _host.Response(_host.Take(), error);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_release_rejected_for_another_reason_is_retried_with_a_new_request_id()
+    public void A_release_request_that_fails_with_an_internal_error_is_retried_with_a_new_request_id()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take();
-        _host.Answer(first, ErrorCode.Internal);
+        _host.Response(first, ErrorCode.Internal);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(first.Command.RequestId + 1,
             _host.Take(Command.OperationOneofCase.ReleaseLock).Command.RequestId);
@@ -332,7 +336,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Callers_of_one_client_queue_locally_and_the_next_acquire_is_sent_right_after_the_release()
+    public void Callers_of_one_client_queue_locally_and_the_next_acquire_request_directly_follows_the_release()
     {
         var (holding, _) = _host.AcquireNow();
         object second = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -340,21 +344,21 @@ public sealed class AcquireTests
         Assert.Empty(_host.Sent);
         _host.Submit(new ReleaseOperation(holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
         Assert.IsType<Completion.Acquired>(_host.Completed[second]);
         Assert.False(_host.Completed.ContainsKey(third));
     }
 
     [Fact]
-    public void An_acquire_that_overtook_the_preceding_release_is_retried()
+    public void An_acquire_request_that_overtook_the_preceding_release_request_is_retried()
     {
         var (holding, _) = _host.AcquireNow();
         object next = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
         _host.Submit(new ReleaseOperation(holding));
         _host.Take();
-        _host.Answer(_host.Take(), ErrorCode.LockAlreadyHeld);
+        _host.Response(_host.Take(), ErrorCode.LockAlreadyHeld);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
         Assert.IsType<Completion.Acquired>(_host.Completed[next]);
     }
 
@@ -373,19 +377,20 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void The_next_acquire_of_a_name_waits_until_the_cancel_of_the_previous_one_is_confirmed()
+    public void The_next_acquire_request_for_a_lock_waits_until_the_cancellation_of_the_previous_one_is_confirmed()
     {
         var (operation, _, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
         _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
         Assert.Empty(_host.Sent);
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
     /// <summary>
-    /// Runs an acquire until it times out. The server responds to keep-alives but not to the acquire.
+    /// Starts an acquire request and advances time until it times out. The server responds to keep-alives but not to
+    /// the acquire request.
     /// </summary>
     private (object Caller, ClientFrame Cancel) TimeOut(Action<AcquireOperation>? started = null)
     {
@@ -393,7 +398,7 @@ public sealed class AcquireTests
         started?.Invoke(operation);
         _host.PassTicking(TimeSpan.FromSeconds(4));
         while (_host.Sent.TryDequeue(out ClientFrame? frame))
-            _host.AnswerKeepAlive(frame);
+            _host.RespondToKeepAlive(frame);
         _host.PassTicking(FiveSeconds + _host.Options.WaitGrace - TimeSpan.FromSeconds(4));
         return (caller, _host.TakeNext(frame => frame.Command is not null));
     }
@@ -404,7 +409,7 @@ public sealed class AcquireTests
         _host.Shutdown();
         bool hasSession = _host.Sent.TryDequeue(out ClientFrame? end);
         if (hasSession)
-            _host.Answer(end!, Outcome.Done);
+            _host.Response(end!, Outcome.Done);
         Assert.True(_host.IsStopped);
         Assert.Empty(_host.Sent);
     }

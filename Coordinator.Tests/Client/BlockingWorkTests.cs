@@ -10,12 +10,12 @@ using ConfigEntryOf = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Checks that the client does not depend on the thread pool. Blocking work in the pool must not cost a lock, and
-/// blocked callers must still get their results.
+/// Checks that the client does not depend on the thread pool. An application that blocks all pool threads must not lose
+/// its locks, and blocked callers must still get their results.
 /// </summary>
 public sealed class BlockingWorkTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
     public Task An_application_keeps_its_lock_while_its_thread_pool_is_starved() => HoldAsync(TimeSpan.FromSeconds(1), async (silo, program) =>
@@ -29,17 +29,18 @@ public sealed class BlockingWorkTests
                 many.TrySetResult();
             return false;
         };
-        Task<string> told = program.ReadAsync();
-        await Task.WhenAny(many.Task, told).WaitAsync(Patience);
+        Task<string> reported = program.ReadAsync();
+        await Task.WhenAny(many.Task, reported).WaitAsync(WaitTimeout);
         program.Write("enough");
-        if (await told != "kept")
-            return await told;
+        if (await reported != "kept")
+            return await reported;
         Assert.Equal("a", Assert.Single(silo.Look(cluster => cluster.Held.ToArray())).Name);
         return null;
     });
 
     [Fact]
-    public Task An_application_with_a_starved_thread_pool_learns_of_a_loss_before_the_lock_is_granted_again() => HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
+    public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() =>
+        HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {
         await using CoordinatorClient next = new(new CoordinatorClientOptions
         {
@@ -49,7 +50,7 @@ public sealed class BlockingWorkTests
         });
         long holder = silo.Look(cluster => cluster.Held.Single().Session);
         silo.Intercept = (frame, _) => frame.KeepAlive?.SessionId == holder;
-        await using LockHandle handle = await next.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await next.Locks.AcquireAsync("a", WaitTimeout);
         long granted = Stopwatch.GetTimestamp();
         string lost = await program.ReadAsync();
         Assert.StartsWith("lost ", lost, StringComparison.Ordinal);
@@ -69,7 +70,7 @@ public sealed class BlockingWorkTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         await client.Configuration.PutAsync("k", "v");
         IAsyncEnumerator<ConfigEntryOf> listed = client.Configuration.ListAsync().GetAsyncEnumerator();
         Func<Task>[] calls =
@@ -90,9 +91,9 @@ public sealed class BlockingWorkTests
     }
 
     [Fact]
-    public void Every_awaitable_client_method_uses_the_builder_that_keeps_continuations_off_client_threads()
+    public void Every_async_client_method_uses_the_method_builder_that_keeps_continuations_off_client_threads()
     {
-        // These methods return the task of another method that uses the builder.
+        // These methods only return the task of another method, which uses the client's custom async method builder.
         string[] passedOn =
         [
             "CoordinatorLocks.AcquireAsync", "CoordinatorLocks.TryAcquireAsync", "CoordinatorReaderWriterLocks.AcquireReadLockAsync",
@@ -101,16 +102,16 @@ public sealed class BlockingWorkTests
             "CoordinatorConfiguration.PutJsonAsync", "CoordinatorClient.DisposeAsync", "CoordinatorSession.DisposeAsync",
             "HoldingHandle.DisposeAsync", "LeaseHandle.DisposeAsync", "KeptKey.DisposeAsync",
             "CoordinatorJobs.PauseAsync", "CoordinatorJobs.ResumeAsync", "CoordinatorJobs.RunNowAsync", "CoordinatorJobs.RemoveAsync", "JobRun.EndAsync",
-            // These methods run the caller's own work, or need the thread pool like any other work.
+            // These methods run code that the caller supplies or that needs the thread pool anyway.
             "HoldingHandle.RunAsync", "LeaseHandle.RunAsync", "KeptKey.get_Kept",
-            // Only the client's own methods await these.
+            // These methods are awaited only by other methods of the client, never by application code.
             "CoordinatorHoldings.AcquireAsync", "CoordinatorHoldings.TryAcquireAsync", "CoordinatorConfiguration.WriteAsync",
         ];
         string[] wrong =
         [
             .. typeof(CoordinatorClient).Assembly.GetExportedTypes()
                 .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.DeclaredOnly))
-                // The other packages can also call internal methods.
+                // Internal methods are checked too, because the other Coordinator packages can call them.
                 .Where(method => (method.IsPublic || method.IsAssembly) && method.ReturnType.Name.Contains("Task", StringComparison.Ordinal)
                     && method.GetCustomAttribute<AsyncMethodBuilderAttribute>()?.BuilderType.Namespace != typeof(CallerTask).Namespace)
                 .Select(method => $"{method.DeclaringType!.Name}.{method.Name}").Distinct().Except(passedOn),
@@ -124,13 +125,13 @@ public sealed class BlockingWorkTests
         using ManualResetEventSlim unblock = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address);
-        LockHandle[] handles = await Task.WhenAll(Enumerable.Range(0, 5).Select(i => client.Locks.AcquireAsync($"{i}", Patience)));
-        using CountdownEvent told = new(handles.Length);
+        LockHandle[] handles = await Task.WhenAll(Enumerable.Range(0, 5).Select(i => client.Locks.AcquireAsync($"{i}", WaitTimeout)));
+        using CountdownEvent reported = new(handles.Length);
         foreach (LockHandle handle in handles)
         {
             handle.LostToken.Register(() =>
             {
-                told.Signal();
+                reported.Signal();
                 unblock.Wait();
             });
         }
@@ -140,11 +141,12 @@ public sealed class BlockingWorkTests
                 cluster.End(session);
             return true;
         });
-        // A client that is reconnecting learns of the loss from its next keep-alive.
+        // A client that is reconnecting misses this notification. It learns that its session ended from the response to
+        // its next keep-alive.
         foreach (long session in handles.Select(handle => handle.SessionId).Distinct())
             silo.Push(new ServerFrame { SessionEnded = new SessionEnded { SessionId = session } });
-        Assert.True(await Task.Run(() => told.Wait(Patience)));
-        await client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
+        Assert.True(await Task.Run(() => reported.Wait(WaitTimeout)));
+        await client.Configuration.PutAsync("k", "v").WaitAsync(WaitTimeout);
         unblock.Set();
     }
 
@@ -170,27 +172,27 @@ public sealed class BlockingWorkTests
         for (int i = 0; i < values.Length; i++)
             new Random(i).NextBytes(values[i]);
         Task[] puts = [.. values.Select((value, i) => client.Configuration.PutAsync($"big/{i}", value))];
-        await stalled.Task.WaitAsync(Patience);
+        await stalled.Task.WaitAsync(WaitTimeout);
         using CancellationTokenSource cancellation = new();
-        Task<LockHandle> waiting = client.Locks.AcquireAsync("a", Patience, cancellation.Token);
+        Task<LockHandle> waiting = client.Locks.AcquireAsync("a", WaitTimeout, cancellation.Token);
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(TimeSpan.FromSeconds(4));
         read.Set();
-        await Task.WhenAll(puts).WaitAsync(Patience);
+        await Task.WhenAll(puts).WaitAsync(WaitTimeout);
         for (int i = 0; i < values.Length; i++)
             Assert.True((await client.Configuration.GetAsync($"big/{i}"))!.Value.Span.SequenceEqual(values[i]));
     }
 
     /// <summary>
-    /// Runs a scenario against a process that holds the lock "a". If the process stalls for longer than
-    /// <paramref name="standstillMax"/>, or the server stalls for a second, the lock can legitimately be lost or the
-    /// loss reported late. The scenario is then repeated.
+    /// Runs a scenario against a child process that holds the lock "a". A stall of the process (longer than
+    /// <paramref name="maxStall"/>) or of the server (longer than one second) can cause the process to lose the
+    /// lock or to report the loss late. The scenario is repeated in that case.
     /// </summary>
     /// <param name="course">
-    /// The scenario. It returns the loss report of the process if the report was unexpected, and otherwise
-    /// <see langword="null"/>.
+    /// The scenario. It returns <see langword="null"/> on success, or the unexpected lock loss report that the process
+    /// printed.
     /// </param>
-    private static async Task HoldAsync(TimeSpan standstillMax, Func<FakeSilo, UserProcess, Task<string?>> course)
+    private static async Task HoldAsync(TimeSpan maxStall, Func<FakeSilo, UserProcess, Task<string?>> course)
     {
         for (int run = 1; ; run++)
         {
@@ -201,7 +203,7 @@ public sealed class BlockingWorkTests
             if ((begun == "held" ? await course(silo, program) : begun) is not { } lost)
                 return;
             var ofProgram = TimeSpan.FromMilliseconds(long.Parse(lost.Split(' ')[2], CultureInfo.InvariantCulture));
-            Assert.True(run < 5 && (ofProgram > standstillMax || ofSilo.Longest > TimeSpan.FromSeconds(1)), lost);
+            Assert.True(run < 5 && (ofProgram > maxStall || ofSilo.Longest > TimeSpan.FromSeconds(1)), lost);
         }
     }
 }

@@ -4,8 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests time that passes only on the wall clock, because the clock was set or the machine was paused. The client
-/// queries the cluster and treats anything that is not confirmed quickly as lost (rule 13).
+/// Tests jumps of the wall clock that the monotonic clock does not show, which occur when the clock is set or the
+/// machine is paused. After a jump, the client asks the cluster to confirm its sessions and leases. It treats them as
+/// lost unless they are confirmed quickly (safety rule 13).
 /// </summary>
 public sealed class ClockJumpTests
 {
@@ -18,14 +19,14 @@ public sealed class ClockJumpTests
     {
         var (holding, _) = _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
-        _host.AnswerKeepAlive(_host.Take());
+        _host.RespondToKeepAlive(_host.Take());
 
         _host.Pass(Instant, Hour);
 
         Assert.True(holding.Session.Lifetime!.IsInDoubt(_host.Now));
         _host.Pass(Instant);
         ClientFrame question = Assert.Single(_host.Sent);
-        _host.AnswerKeepAlive(_host.Take());
+        _host.RespondToKeepAlive(_host.Take());
         Assert.Equal(MachineHost.Validity - Instant, question.KeepAlive is null ? default : holding.Session.Lifetime!.Remaining(_host.Now));
         _host.Disconnect();
         _host.Pass(MachineHost.Validity - 2 * Instant);
@@ -33,11 +34,11 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void An_unconfirmed_session_is_lost_one_second_after_the_jump_and_the_reason_is_logged()
+    public void A_session_is_lost_if_the_cluster_does_not_confirm_it_within_one_second_after_a_clock_jump()
     {
         _host.AcquireNow();
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax - Instant);
+        _host.PassTicking(_host.Options.MaxResponse - Instant);
         Assert.Empty(_host.Lost);
         _host.PassTicking(Instant);
         Assert.Single(_host.Lost);
@@ -46,20 +47,20 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_response_to_a_keep_alive_sent_before_the_jump_does_not_confirm_or_extend_the_session()
+    public void The_response_to_a_keep_alive_sent_before_a_clock_jump_does_not_confirm_or_extend_the_session()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
         ClientFrame before = _host.Take();
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax / 2);
-        _host.AnswerKeepAlive(before);
-        _host.PassTicking(_host.Options.AnswerMax / 2);
+        _host.PassTicking(_host.Options.MaxResponse / 2);
+        _host.RespondToKeepAlive(before);
+        _host.PassTicking(_host.Options.MaxResponse / 2);
         Assert.Single(_host.Lost);
     }
 
     [Fact]
-    public void A_jump_that_stops_short_of_the_deadline_does_not_move_the_deadline()
+    public void A_clock_jump_shorter_than_the_remaining_session_time_does_not_move_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, MachineHost.Validity / 2);
@@ -78,51 +79,51 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_grant_that_arrives_after_a_jump_is_returned_only_once_the_session_is_confirmed()
+    public void A_lock_granted_after_a_clock_jump_is_returned_only_after_the_cluster_confirms_the_session()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Pass(Instant, Hour);
         ClientFrame question = _host.Take();
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.AnswerKeepAlive(question);
+        _host.RespondToKeepAlive(question);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(frame, _host.Take());
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_clock_jump_renews_a_lease_immediately_even_if_it_is_renewed_manually(bool isRenewed)
+    public void A_clock_jump_triggers_an_immediate_lease_renewal_even_if_automatic_renewal_is_off(bool isRenewed)
     {
         AcquireLeaseOperation acquire = new(new AcquireLease { Name = "l", TtlUs = 10_000_000 }, isRenewed);
         object caller = _host.Submit(acquire);
         _host.Connect();
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
         _host.Pass(Instant, Hour);
-        _host.Answer(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
+        _host.Response(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
         Assert.Equal(MachineHost.Validity, lease.Lifetime.Remaining(_host.Now));
         Assert.Empty(_host.Sent);
 
         _host.Pass(Instant, Hour);
-        _host.PassTicking(_host.Options.AnswerMax);
+        _host.PassTicking(_host.Options.MaxResponse);
         Assert.Equal([lease], _host.LostLeases);
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_clock_jump_rereads_the_remaining_MaxHold_time_from_the_cluster(bool isHeld)
+    public void After_a_clock_jump_the_client_queries_the_cluster_for_the_remaining_maximum_hold_time(bool isHeld)
     {
         Holding holding = HoldForTwoHours();
 
         _host.Pass(Instant, 3 * Hour);
-        _host.AnswerKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
+        _host.RespondToKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
         LockHolder holder = new() { SessionId = 7, Token = isHeld ? 42 : 43, RemainingUs = (long)Hour.TotalMicroseconds };
         _host.Receive(new ServerFrame
         {
@@ -137,7 +138,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_jump_first_seen_by_another_thread_at_a_later_instant_is_checked_once_at_that_instant()
+    public void A_clock_jump_detected_by_another_thread_is_checked_once_when_the_client_reaches_the_detection_time()
     {
         Holding holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;
@@ -154,8 +155,8 @@ public sealed class ClockJumpTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], MaxHold = 2 * Hour }, TimeSpan.Zero));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 }

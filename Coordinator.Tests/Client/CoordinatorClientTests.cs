@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 /// <summary>Tests the complete client over real WebSockets against a fake server.</summary>
 public sealed class CoordinatorClientTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private static CoordinatorClient Connect(FakeSilo silo, Action<CoordinatorClientOptions>? configure = null)
     {
@@ -32,7 +32,7 @@ public sealed class CoordinatorClientTests
             thread.UnsafeStart();
         };
         await using CoordinatorClient client = new(options);
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.Equal(4, threads);
     }
 
@@ -40,7 +40,8 @@ public sealed class CoordinatorClientTests
     public async Task Failing_to_start_the_thread_of_one_group_does_not_affect_the_other_groups()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync([new FakeCluster(0), new FakeCluster(1)]);
-        string[] names = [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => Scope.Of(name).In(2) == group))];
+        string[] names =
+            [.. Enumerable.Range(0, 2).Select(group => Enumerable.Range(0, 100).Select(i => $"{i}/a").First(name => Scope.Of(name).In(2) == group))];
         int loops = 0;
         CoordinatorClientOptions options = new() { Endpoints = [silo.Address] };
         options.StartThread = thread =>
@@ -51,24 +52,25 @@ public sealed class CoordinatorClientTests
         };
         await using CoordinatorClient client = new(options);
 
-        // The first group's loop forwards this request, having just learned that a second group exists.
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], Patience));
+        // The client loop of group 0 learns that group 1 exists and tries to start a thread for that group, which
+        // fails.
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.AcquireAsync(names[1], WaitTimeout));
 
-        Assert.Equal(ErrorCode.Overloaded, refused.Code);
-        await using LockHandle first = await client.Locks.AcquireAsync(names[0], Patience);
-        await using LockHandle second = await client.Locks.AcquireAsync(names[1], Patience);
+        Assert.Equal(ErrorCode.Overloaded, rejected.Code);
+        await using LockHandle first = await client.Locks.AcquireAsync(names[0], WaitTimeout);
+        await using LockHandle second = await client.Locks.AcquireAsync(names[1], WaitTimeout);
         Assert.True(first.IsHeld);
     }
 
     [Fact]
-    public async Task A_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_attempt()
+    public async Task An_access_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_connection_attempt()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         int asked = 0;
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.SessionTtl = TimeSpan.FromSeconds(4);
-            options.RequestTimeout = Patience;
+            options.RequestTimeout = WaitTimeout;
             options.TokenProvider = async cancellationToken =>
             {
                 asked++;
@@ -78,7 +80,7 @@ public sealed class CoordinatorClientTests
         });
         long from = Stopwatch.GetTimestamp();
         Assert.Null(await client.Configuration.GetAsync("missing"));
-        // A token that is older than five seconds is requested again.
+        // The client requests a new access token if the previous one is older than five seconds.
         Assert.InRange(asked, 1, 1 + (int)(Stopwatch.GetElapsedTime(from) / TimeSpan.FromSeconds(5)));
     }
 
@@ -88,7 +90,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        await using (LockHandle handle = await first.Locks.AcquireAsync("orders/42", Patience))
+        await using (LockHandle handle = await first.Locks.AcquireAsync("orders/42", WaitTimeout))
         {
             Assert.Equal("orders/42", handle.Name);
             Assert.True(handle.FencingToken > 0);
@@ -111,8 +113,8 @@ public sealed class CoordinatorClientTests
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         CoordinatorClient client = Connect(silo);
-        LockHandle released = await client.Locks.AcquireAsync("a", Patience);
-        LockHandle kept = await client.Locks.AcquireAsync("b", Patience);
+        LockHandle released = await client.Locks.AcquireAsync("a", WaitTimeout);
+        LockHandle kept = await client.Locks.AcquireAsync("b", WaitTimeout);
         await released.ReleaseAsync();
         await released.ReleaseAsync();
         await released.DisposeAsync();
@@ -124,7 +126,7 @@ public sealed class CoordinatorClientTests
         await kept.ReleaseAsync();
         Assert.Empty(silo.Look(cluster => cluster.Sessions.Keys.ToArray()));
         Assert.Null(client.SessionId);
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Locks.AcquireAsync("a", Patience));
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.Locks.AcquireAsync("a", WaitTimeout));
     }
 
     [Fact]
@@ -186,7 +188,7 @@ public sealed class CoordinatorClientTests
         new Random(1).NextBytes(value);
         Task<ConfigRevision>[] puts =
             [.. Enumerable.Range(0, 8).Select(i => client.Configuration.PutAsync($"big/{i}", value))];
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         await Task.WhenAll(puts);
         Coordinator.Client.ConfigEntry entry = (await client.Configuration.GetAsync("big/7"))!;
         Assert.True(entry.Value.Span.SequenceEqual(value));
@@ -205,7 +207,7 @@ public sealed class CoordinatorClientTests
         int seen = 0;
         silo.Intercept = (frame, _) =>
         {
-            // The first put is executed, but its response is lost with the connection.
+            // The first write request is executed, but the connection breaks before its response is sent.
             if (frame.Command?.PutConfig is null || Interlocked.Increment(ref seen) > 1)
                 return false;
             silo.Look(cluster =>
@@ -223,12 +225,12 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_waiting_acquire_survives_a_broken_connection_and_keeps_its_position()
+    public async Task A_waiting_acquire_request_survives_a_broken_connection_and_keeps_its_queue_position()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        LockHandle held = await first.Locks.AcquireAsync("a", Patience);
+        LockHandle held = await first.Locks.AcquireAsync("a", WaitTimeout);
         TaskCompletionSource queued = new();
         silo.Intercept = (frame, _) =>
         {
@@ -237,10 +239,10 @@ public sealed class CoordinatorClientTests
             return false;
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan);
-        await queued.Task.WaitAsync(Patience);
+        await queued.Task.WaitAsync(WaitTimeout);
         silo.Break();
         await held.ReleaseAsync();
-        await using LockHandle handle = await waiting.WaitAsync(Patience);
+        await using LockHandle handle = await waiting.WaitAsync(WaitTimeout);
         Assert.True(handle.FencingToken > held.FencingToken);
     }
 
@@ -253,11 +255,11 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [first.Address, second.Address],
-            // The timeout of each connection is a quarter of this TTL.
+            // The client abandons an unresponsive connection after a quarter of the session TTL.
             SessionTtl = TimeSpan.FromSeconds(12),
-            RequestTimeout = Patience,
+            RequestTimeout = WaitTimeout,
         });
-        await using LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         first.IsDeaf = true;
         await client.Configuration.PutAsync("k", "v");
         Assert.Equal((1, 1), (first.Accepted, second.Accepted));
@@ -271,10 +273,10 @@ public sealed class CoordinatorClientTests
         silo.IsDeaf = true;
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(1));
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Configuration.GetAsync("k")).WaitAsync(Patience);
+            () => client.Configuration.GetAsync("k")).WaitAsync(WaitTimeout);
         Assert.Contains(silo.Address, e.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan)).WaitAsync(Patience);
+            () => client.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan)).WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -285,7 +287,7 @@ public sealed class CoordinatorClientTests
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(3));
         silo.Intercept = (frame, _) => frame.Command?.PutConfig is not null;
         CoordinatorOutcomeUnknownException e = await Assert.ThrowsAsync<CoordinatorOutcomeUnknownException>(
-            () => client.Configuration.PutAsync("k", "v")).WaitAsync(Patience);
+            () => client.Configuration.PutAsync("k", "v")).WaitAsync(WaitTimeout);
         Assert.Equal(ErrorCode.OutcomeUnknown, e.Code);
     }
 
@@ -299,7 +301,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         silo.Garbage = connection => connection == 1 ? garbage : null;
         await using CoordinatorClient client = Connect(silo, options => options.LoggerFactory = log);
-        await client.Configuration.PutAsync("k", "v").WaitAsync(Patience);
+        await client.Configuration.PutAsync("k", "v").WaitAsync(WaitTimeout);
         Assert.Equal(2, silo.Accepted);
         Assert.Contains(log.Lines, line => line.Id == 4001 && line.Text.Contains("sent an invalid frame", StringComparison.Ordinal));
     }
@@ -311,7 +313,7 @@ public sealed class CoordinatorClientTests
         silo.Garbage = _ => new byte[Limits.MessageBytesMax + 1];
         await using CoordinatorClient client = Connect(silo, options => options.RequestTimeout = TimeSpan.FromSeconds(4));
         Task<ConfigRevision> put = client.Configuration.PutAsync("k", "v");
-        CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put).WaitAsync(Patience);
+        CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(() => put).WaitAsync(WaitTimeout);
         Assert.Contains("exceeds the limit of 65536 bytes", e.Message, StringComparison.Ordinal);
     }
 
@@ -321,7 +323,7 @@ public sealed class CoordinatorClientTests
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient first = Connect(silo);
         await using CoordinatorClient second = Connect(silo);
-        LockHandle held = await first.Locks.AcquireAsync("a", Patience);
+        LockHandle held = await first.Locks.AcquireAsync("a", WaitTimeout);
         TaskCompletionSource cancelSeen = new();
         TaskCompletionSource queued = new();
         using CancellationTokenSource cancellation = new();
@@ -331,20 +333,20 @@ public sealed class CoordinatorClientTests
                 queued.TrySetResult();
             if (frame.Command?.CancelWait is null)
                 return false;
-            // Drop the first cancel, so that the client has to resend it.
+            // Drop the first cancel request, so that the client has to resend it.
             return cancelSeen.TrySetResult();
         };
         Task<LockHandle> waiting = second.Locks.AcquireAsync("a", Timeout.InfiniteTimeSpan, cancellation.Token);
-        await queued.Task.WaitAsync(Patience);
+        await queued.Task.WaitAsync(WaitTimeout);
         await cancellation.CancelAsync();
         OperationCanceledException e =
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(Patience);
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting).WaitAsync(WaitTimeout);
         Assert.Equal(cancellation.Token, e.CancellationToken);
 
-        await cancelSeen.Task.WaitAsync(Patience);
+        await cancelSeen.Task.WaitAsync(WaitTimeout);
         await held.ReleaseAsync();
         silo.Break();
-        await using LockHandle? again = await first.Locks.TryAcquireAsync("a", Patience).WaitAsync(Patience);
+        await using LockHandle? again = await first.Locks.TryAcquireAsync("a", WaitTimeout).WaitAsync(WaitTimeout);
         Assert.NotNull(again);
     }
 
@@ -356,7 +358,7 @@ public sealed class CoordinatorClientTests
         ManualTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo, options => options.TimeProvider = time);
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         if (!isKept)
         {
             silo.Look(cluster =>
@@ -365,9 +367,10 @@ public sealed class CoordinatorClientTests
                 return 0;
             });
         }
-        // The client may detect the jump on its own and query the server.
+        // The client may detect the clock jump in the background. Delay the server's responses until ValidUntil has
+        // been checked.
         TaskCompletionSource looked = new();
-        silo.Intercept = (_, _) => !looked.Task.Wait(Patience);
+        silo.Intercept = (_, _) => !looked.Task.Wait(WaitTimeout);
         time.JumpWall(TimeSpan.FromHours(1));
         Assert.True(handle.ValidUntil < time.GetUtcNow());
         looked.SetResult();
@@ -379,7 +382,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task A_handle_checked_right_after_a_pause_reports_the_loss_before_any_thread_has_noticed_it()
+    public async Task After_a_process_pause_ThrowIfLost_reports_the_lost_lock_before_any_background_thread_notices()
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -389,7 +392,7 @@ public sealed class CoordinatorClientTests
             CorrelationId = frame.CorrelationId,
             Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 } },
         });
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         LeaseHandle lease = await client.Leases.AcquireAsync("b", "me", TimeSpan.FromSeconds(10));
         handle.ThrowIfLost();
         lease.ThrowIfLost();
@@ -411,32 +414,33 @@ public sealed class CoordinatorClientTests
             options.SessionTtl = TimeSpan.FromSeconds(1);
             options.LoggerFactory = new RecordedLog(level =>
             {
-                // A slow first connection also logs a warning.
+                // Block only on warnings that are logged after the lock is acquired, because a slow first connection
+                // also logs a warning.
                 if (level < LogLevel.Warning || !acquired.Task.IsCompleted || unblock.IsSet)
                     return;
                 blocked.TrySetResult();
-                unblock.Wait(Patience);
+                unblock.Wait(WaitTimeout);
             });
         });
-        LockHandle handle = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle handle = await client.Locks.AcquireAsync("a", WaitTimeout);
         acquired.SetResult();
         TaskCompletionSource lost = new();
         using CancellationTokenRegistration registration = handle.LostToken.Register(() => lost.TrySetResult());
         silo.Break();
-        await blocked.Task.WaitAsync(Patience);
-        await lost.Task.WaitAsync(Patience);
+        await blocked.Task.WaitAsync(WaitTimeout);
+        await lost.Task.WaitAsync(WaitTimeout);
         unblock.Set();
-        await handle.ReleaseAsync().WaitAsync(Patience);
-        await using LockHandle next = await client.Locks.AcquireAsync("a", Patience);
+        await handle.ReleaseAsync().WaitAsync(WaitTimeout);
+        await using LockHandle next = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.NotEqual(handle.SessionId, next.SessionId);
     }
 
     [Fact]
-    public async Task A_session_ended_by_the_cluster_loses_its_locks_and_the_next_acquire_opens_a_new_session()
+    public async Task When_the_cluster_ends_a_session_its_locks_are_lost_and_the_next_acquire_call_opens_a_new_session()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);
-        LockHandle old = await client.Locks.AcquireAsync("a", Patience);
+        LockHandle old = await client.Locks.AcquireAsync("a", WaitTimeout);
         silo.Intercept = (frame, writer) =>
         {
             if (frame.Query is not null)
@@ -450,7 +454,7 @@ public sealed class CoordinatorClientTests
             cluster.End(cluster.Sessions[old.SessionId]);
             return 0;
         });
-        await using LockHandle next = await client.Locks.AcquireAsync("a", Patience);
+        await using LockHandle next = await client.Locks.AcquireAsync("a", WaitTimeout);
         Assert.True(next.FencingToken > old.FencingToken);
         Assert.NotEqual(old.SessionId, next.SessionId);
         await old.DisposeAsync();
@@ -468,32 +472,32 @@ public sealed class CoordinatorClientTests
             for (int i = 0; i < 50; i++)
             {
                 string name = $"lock/{worker % 30}";
-                await using LockHandle handle = await client.Locks.AcquireAsync(name, Patience);
+                await using LockHandle handle = await client.Locks.AcquireAsync(name, WaitTimeout);
                 tokens.AddOrUpdate(name, handle.FencingToken, (_, last) =>
                 {
                     Assert.True(handle.FencingToken > last);
                     return handle.FencingToken;
                 });
             }
-        }))).WaitAsync(Patience);
+        }))).WaitAsync(WaitTimeout);
         Assert.Equal(1, silo.Accepted);
         Assert.InRange(silo.Messages, 1, 9_000);
         Assert.Empty(silo.Look(cluster => cluster.Held.ToArray()));
     }
 
     [Fact]
-    public async Task A_client_without_a_free_wait_slot_still_acquires_a_free_lock_and_writes()
+    public async Task A_client_at_its_limit_of_waiting_requests_can_still_acquire_a_free_lock_and_write_keys()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient other = Connect(silo);
-        LockHandle a = await other.Locks.AcquireAsync("a", Patience);
-        LockHandle b = await other.Locks.AcquireAsync("b", Patience);
+        LockHandle a = await other.Locks.AcquireAsync("a", WaitTimeout);
+        LockHandle b = await other.Locks.AcquireAsync("b", WaitTimeout);
         await using CoordinatorClient client = Connect(silo, options => options.OpenRequestsMax = 2);
 
         // All callers but the first wait in the client's local queue.
-        Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", Patience))];
-        Task<LockHandle> second = client.Locks.AcquireAsync("b", Patience);
-        await (await client.Locks.AcquireAsync("c", Patience)).ReleaseAsync();
+        Task<LockHandle>[] jammed = [.. Enumerable.Range(0, 20).Select(_ => client.Locks.AcquireAsync("a", WaitTimeout))];
+        Task<LockHandle> second = client.Locks.AcquireAsync("b", WaitTimeout);
+        await (await client.Locks.AcquireAsync("c", WaitTimeout)).ReleaseAsync();
         await client.Configuration.PutAsync("k", "v");
 
         await a.ReleaseAsync();
@@ -504,10 +508,10 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task Invalid_names_waits_keys_and_options_are_rejected_before_anything_is_sent()
+    public async Task Invalid_arguments_and_options_are_rejected_before_anything_is_sent()
     {
         await using CoordinatorClient client = new("http://127.0.0.1:1");
-        await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", Patience));
+        await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a//b", WaitTimeout));
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.TryAcquireAsync(""));
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => client.Locks.AcquireAsync("a", TimeSpan.FromSeconds(-1)));
@@ -531,11 +535,11 @@ public sealed class CoordinatorClientTests
     [Theory]
     [InlineData(0)]
     [InlineData(Timeout.Infinite)]
-    public async Task An_acquire_fails_with_the_reason_if_MaxHold_keeps_expiring_before_the_grant_arrives(int waitMs)
+    public async Task Acquiring_fails_with_an_explanation_if_MaxHold_repeatedly_expires_before_the_grant_arrives(int waitMs)
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        // These margins leave less than 100 ms of a one-second MaxHold.
+        // These clock drift margins reduce a MaxHold of one second to less than 100 ms of usable time.
         await using CoordinatorClient client = Connect(silo, options =>
         {
             options.TimeProvider = time;
@@ -554,7 +558,7 @@ public sealed class CoordinatorClientTests
         };
         AcquireOptions brief = new() { MaxHold = TimeSpan.FromSeconds(1), Wait = TimeSpan.FromMilliseconds(waitMs) };
 
-        CoordinatorException failure = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("a", brief).WaitAsync(Patience));
+        CoordinatorException failure = await Assert.ThrowsAsync<CoordinatorException>(() => client.Locks.TryAcquireAsync("a", brief).WaitAsync(WaitTimeout));
 
         Assert.Equal((ErrorCode.InvalidHoldTime, 3), (failure.Code, acquires));
         Assert.Contains("Increase MaxHold", failure.Message, StringComparison.Ordinal);
@@ -569,7 +573,7 @@ public sealed class CoordinatorClientTests
             RequestTimeout = TimeSpan.FromMilliseconds(300),
         });
         CoordinatorTimeoutException e = await Assert.ThrowsAsync<CoordinatorTimeoutException>(
-            () => client.Locks.TryAcquireAsync("a")).WaitAsync(Patience);
+            () => client.Locks.TryAcquireAsync("a")).WaitAsync(WaitTimeout);
         Assert.Contains("127.0.0.1:1", e.Message, StringComparison.Ordinal);
     }
 }

@@ -17,14 +17,14 @@ public sealed class DeadlockTests
     private byte _sessions;
 
     [Fact]
-    public void The_acquire_that_closes_a_lock_cycle_is_rejected_if_all_callers_enable_deadlock_detection()
+    public void With_deadlock_detection_enabled_the_acquire_request_that_would_cause_a_deadlock_is_rejected()
     {
         Hold(_a, "x", true);
         Hold(_b, "y", true);
         object first = Acquire(_a, "y", true);
         object second = Acquire(_b, "x", true);
         Assert.False(_a.Completed.ContainsKey(first));
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Refused>(_b.Completed[second]).Code);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_b.Completed[second]).Code);
     }
 
     [Fact]
@@ -39,7 +39,8 @@ public sealed class DeadlockTests
         long a = _a.Opened[0].Id;
         long b = _b.Opened[0].Id;
         Assert.Equal(
-            $"This client is waiting for \"x\" behind session {a}, which is waiting for \"y\" behind session {b}, which is waiting for \"z\" behind this client.",
+            $"This client is waiting for \"x\" behind session {a}, which is waiting for \"y\" behind session {b}, "
+            + $"which is waiting for \"z\" behind this client.",
             found.Cycle);
         Assert.False(_c.Completed.ContainsKey(waiting[2]));
     }
@@ -56,7 +57,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void Waiting_campaigns_are_not_counted_as_part_of_a_deadlock_cycle()
+    public void Waiting_election_candidates_are_not_counted_as_part_of_a_deadlock_cycle()
     {
         Acquire(_a, "cleaner", kind: HoldingKind.Election);
         Acquire(_b, "reporter", kind: HoldingKind.Election);
@@ -70,7 +71,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void A_client_that_waits_for_its_own_lock_logs_it_or_is_rejected_if_detection_is_enabled()
+    public void Waiting_for_a_lock_that_the_same_client_holds_is_logged_or_with_deadlock_detection_rejected()
     {
         Hold(_a, "x");
         object nested = Acquire(_a, "x");
@@ -79,17 +80,17 @@ public sealed class DeadlockTests
         Assert.False(_a.Completed.ContainsKey(nested));
         _a.Cancel(_last!);
 
-        object refused = Acquire(_a, "x", true);
-        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Refused>(_a.Completed[refused]).Code);
+        object rejected = Acquire(_a, "x", true);
+        Assert.Equal(ErrorCode.DeadlockDetected, Assert.IsType<Completion.Rejected>(_a.Completed[rejected]).Code);
     }
 
-    private void Hold(MachineHost host, string name, bool refusesDeadlock = false) =>
-        Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, refusesDeadlock)]);
+    private void Hold(MachineHost host, string name, bool rejectsDeadlock = false) =>
+        Assert.IsType<Completion.Acquired>(host.Completed[Acquire(host, name, rejectsDeadlock)]);
 
-    private object Acquire(MachineHost host, string name, bool refusesDeadlock = false, HoldingKind kind = HoldingKind.Lock)
+    private object Acquire(MachineHost host, string name, bool rejectsDeadlock = false, HoldingKind kind = HoldingKind.Lock)
     {
         _last = new AcquireOperation(
-            new AcquireRequest { Kind = kind, Names = [name], RefusesDeadlock = refusesDeadlock }, Timeout.InfiniteTimeSpan);
+            new AcquireRequest { Kind = kind, Names = [name], RejectsDeadlock = rejectsDeadlock }, Timeout.InfiniteTimeSpan);
         object caller = host.Submit(_last);
         if (host.Opened.Count == 0)
             host.Connect();
@@ -111,21 +112,22 @@ public sealed class DeadlockTests
     {
         while (host.Sent.TryDequeue(out ClientFrame? frame))
         {
-            // Every host numbers its nonces from 1, and hosts with the same nonce would share a session.
+            // Every test client numbers its session nonces from 1. Replace the nonce, because clients with the same
+            // nonce would share a session.
             if (frame.Command?.CreateSession is { } create)
                 create.Nonce = ByteString.CopyFrom([.. Enumerable.Repeat(++_sessions, 16)]);
             if (frame.KeepAlive is not null)
             {
-                host.AnswerKeepAlive(frame);
+                host.RespondToKeepAlive(frame);
             }
             else if (frame.Query is not null)
             {
-                QueryAnswer answer = StateQueries.Answer(_group.State, frame.Query, _group.State.LogTimeUs);
-                host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
+                QueryAnswer response = StateQueries.Response(_group.State, frame.Query, _group.State.LogTimeUs);
+                host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
             }
             else if (_group.Apply(frame.Command).Result is { Outcome: not Outcome.Queued } result)
             {
-                host.Answer(frame, result);
+                host.Response(frame, result);
             }
         }
     }

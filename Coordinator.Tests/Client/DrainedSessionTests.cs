@@ -6,15 +6,15 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that a client continues in a new session when its session holds the maximum number of locks. The locks, waits
-/// and keys of the first session stay in that session for their normal lifetime.
+/// Tests that a client opens a new session when its session is full, that is, holds the maximum number of locks.
+/// Existing locks, waiting requests and session-bound keys stay in the full session until they end normally.
 /// </summary>
 public sealed class DrainedSessionTests
 {
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_full_session_is_closed_after_its_last_wait_and_lock_end()
+    public void A_full_session_is_closed_when_it_has_no_more_locks_or_waiting_requests()
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Drain();
@@ -28,7 +28,7 @@ public sealed class DrainedSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_full_session_with_bound_keys_stays_open_until_the_client_shuts_down(bool isTransacted)
+    public void A_full_session_with_session_bound_keys_stays_open_until_the_client_shuts_down(bool isTransacted)
     {
         var (_, waiting, first) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Assert.Equal(7, Put(isBound: true, isTransacted).Command.SessionId);
@@ -45,7 +45,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Further_bound_keys_use_the_same_session_so_that_sessions_do_not_accumulate()
+    public void New_session_bound_keys_use_the_session_that_already_has_such_keys()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         Put(isBound: true);
@@ -69,7 +69,7 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void Readers_reenter_a_lock_in_its_session_regardless_of_the_number_of_requests()
+    public void Any_number_of_readers_reenter_a_read_lock_in_the_session_that_holds_it()
     {
         AcquireRequest read = new() { Names = ["a"], IsShared = true };
         _host.StartAcquire(TimeSpan.Zero);
@@ -85,11 +85,11 @@ public sealed class DrainedSessionTests
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(8, again.Command.SessionId);
-        _host.Answer(again, Outcome.Granted, 50);
+        _host.Response(again, Outcome.Granted, 50);
 
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Lost);
@@ -97,15 +97,15 @@ public sealed class DrainedSessionTests
     }
 
     [Fact]
-    public void If_a_new_session_is_rejected_later_requests_keep_using_the_full_session()
+    public void If_the_cluster_rejects_a_new_session_later_requests_keep_using_the_full_session()
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
         _host.Submit(MakePut());
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
 
-        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal(7, _host.Take(Command.OperationOneofCase.PutConfig).Command.SessionId);
         Assert.Equal(7, Acquire(new AcquireRequest { Names = ["c"] }));
     }
@@ -123,21 +123,23 @@ public sealed class DrainedSessionTests
         Assert.All(held, handle => Assert.True(handle.IsHeld));
     }
 
-    /// <summary>Reports session 7 as full, so that session 8 takes over.</summary>
+    /// <summary>
+    /// Makes the server report that session 7 is full, so that the client opens session 8 for new requests.
+    /// </summary>
     private void Drain()
     {
         _host.Submit(new AcquireOperation("one too many", TimeSpan.Zero));
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
     }
 
     private void EndWait(object waiting, ClientFrame acquire)
     {
-        _host.Answer(acquire, Outcome.Granted, 42);
+        _host.Response(acquire, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[waiting]).Holding;
         _host.Submit(new ReleaseOperation(holding));
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
     }
 
     /// <summary>Acquires the resource. The fake grant uses the session id as its token.</summary>
@@ -147,7 +149,7 @@ public sealed class DrainedSessionTests
         object caller = _host.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(5)));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         long session = frame.Command.SessionId;
-        _host.Answer(frame, Outcome.Granted, token: session);
+        _host.Response(frame, Outcome.Granted, token: session);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         return session;
     }
@@ -156,7 +158,7 @@ public sealed class DrainedSessionTests
     {
         _host.Submit(MakePut(isBound, isTransacted));
         ClientFrame frame = _host.Take();
-        _host.Answer(frame, Outcome.Done);
+        _host.Response(frame, Outcome.Done);
         return frame;
     }
 

@@ -6,11 +6,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that the client releases a garbage-collected handle instead of holding it for the lifetime of the process.
+/// Tests that the client releases the lock of a garbage-collected handle instead of holding the lock for the lifetime
+/// of the process.
 /// </summary>
 public sealed class ForgottenHandleTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Theory]
     [InlineData("lock")]
@@ -27,9 +28,10 @@ public sealed class ForgottenHandleTests
 
         await CollectUntilAsync(() => lost.IsCancellationRequested);
 
-        await AcquireAsync(cluster.CreateClient("next"), kind).WaitAsync(Patience);
+        await AcquireAsync(cluster.CreateClient("next"), kind).WaitAsync(WaitTimeout);
         Assert.Contains(log.Lines, line => line.Level == LogLevel.Warning
-            && line.Text.Contains("\"a\"", StringComparison.Ordinal) && line.Text.Contains("garbage-collected without being disposed", StringComparison.Ordinal));
+            && line.Text.Contains("\"a\"", StringComparison.Ordinal)
+            && line.Text.Contains("garbage-collected without being disposed", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -63,7 +65,9 @@ public sealed class ForgottenHandleTests
         _ => await client.Leases.AcquireAsync("a", "me", TimeSpan.FromSeconds(10)),
     };
 
-    /// <summary>Starts an acquire and abandons it with <c>WaitAsync</c>, which does not cancel the acquire.</summary>
+    /// <summary>
+    /// Starts to acquire a lock and stops waiting through <c>WaitAsync</c>, which does not cancel the acquire request.
+    /// </summary>
     private static async Task LeaveAsync(CoordinatorClient client) =>
         await Assert.ThrowsAsync<TimeoutException>(() => client.Locks.AcquireAsync("a").WaitAsync(TimeSpan.FromMilliseconds(1)));
 
@@ -72,10 +76,10 @@ public sealed class ForgottenHandleTests
         long since = Stopwatch.GetTimestamp();
         while (!isDone())
         {
-            Assert.True(Stopwatch.GetElapsedTime(since) < Patience, "The forgotten handle was not released in time.");
+            Assert.True(Stopwatch.GetElapsedTime(since) < WaitTimeout, "The forgotten handle was not released in time.");
             GC.Collect();
             GC.WaitForPendingFinalizers();
-            // Continue on another stack that holds no reference to the handle.
+            // Yield, so that the test continues on a new call stack that holds no reference to the handle.
             await Task.Delay(1);
         }
     }

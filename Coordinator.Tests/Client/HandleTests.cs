@@ -18,8 +18,8 @@ public sealed class HandleTests
         LeadershipHandle leads = await first.Elections.CampaignAsync("e", "first");
         Task<LeadershipHandle> campaign = second.Elections.CampaignAsync("e", "second");
         await cluster.AdvanceAsync(TimeSpan.Zero);
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => leads.HandOverAsync(first.SessionId!.Value));
-        Assert.Equal(ErrorCodes.CandidateNotFound, refused.Code);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => leads.HandOverAsync(first.SessionId!.Value));
+        Assert.Equal(ErrorCodes.CandidateNotFound, rejected.Code);
         Assert.True(leads.IsHeld);
 
         await leads.HandOverAsync(second.SessionId!.Value);
@@ -33,7 +33,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task An_acquire_blocked_by_AtLeastFor_fails_with_the_reason()
+    public async Task Acquiring_a_lock_that_is_still_reserved_by_AtLeastFor_fails_with_the_remaining_time()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -60,14 +60,14 @@ public sealed class HandleTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
 
         InvalidOperationException form = new("A library's own.");
-        LockLostException refused = new("refused");
+        LockLostException rejected = new("refused");
         Task working = held.RunAsync(lost => Task.Delay(Timeout.InfiniteTimeSpan, lost));
-        Task checking = RunAfterLoss(held.ThrowIfLost), failing = RunAfterLoss(() => throw form), fenced = RunAfterLoss(() => throw refused);
+        Task checking = RunAfterLoss(held.ThrowIfLost), failing = RunAfterLoss(() => throw form), fenced = RunAfterLoss(() => throw rejected);
         await client.Locks.ForceReleaseAsync("a", "a test");
         await Assert.ThrowsAsync<LockLostException>(() => working);
         await Assert.ThrowsAsync<LockLostException>(() => checking);
         Assert.Same(form, (await Assert.ThrowsAsync<LockLostException>(() => failing)).InnerException);
-        Assert.Same(refused, await Assert.ThrowsAsync<LockLostException>(() => fenced));
+        Assert.Same(rejected, await Assert.ThrowsAsync<LockLostException>(() => fenced));
         Assert.IsAssignableFrom<LockLostException>(new Coordinator.Fences.Npgsql.FenceRefusedException("refused"));
 
         Task RunAfterLoss(Action end) => held.RunAsync(async lost =>
@@ -78,7 +78,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task RunAsync_throws_if_the_work_returns_normally_after_the_loss()
+    public async Task RunAsync_throws_if_the_lock_was_lost_even_when_the_callback_returns_normally()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -96,7 +96,7 @@ public sealed class HandleTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task RunAsync_starts_no_work_on_a_lost_or_released_handle(bool isReleased)
+    public async Task RunAsync_does_not_invoke_the_callback_on_a_lost_or_released_handle(bool isReleased)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -112,7 +112,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task RunAsync_allows_the_work_to_release_the_handle()
+    public async Task RunAsync_allows_the_callback_to_release_the_handle()
     {
         await using TestCluster cluster = new();
         await using LockHandle held = await cluster.CreateClient().Locks.AcquireAsync("a", CancellationToken.None);
@@ -149,7 +149,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task Disposing_an_expired_lease_does_not_release_its_successor()
+    public async Task Disposing_an_expired_lease_does_not_release_the_lease_of_the_next_holder()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -204,7 +204,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task An_upgrade_granted_before_it_was_canceled_leaves_the_reader_with_the_new_token()
+    public async Task A_lock_upgrade_that_was_granted_before_its_cancellation_leaves_a_read_lock_with_the_new_token()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -237,21 +237,22 @@ public sealed class HandleTests
         AcquireOptions options = new() { RefusesDeadlock = isOfTheClient ? null : true };
         CoordinatorClient first = cluster.CreateClient("first", client => client.RefusesDeadlocks = isOfTheClient);
         CoordinatorClient second = cluster.CreateClient("second", client => client.RefusesDeadlocks = isOfTheClient);
-        // The upgradeable acquire would wait for the client's own read lock, which was taken with deadlock detection.
+        // The request for an upgradeable read lock would wait for the read lock that the same client holds. Deadlock
+        // detection therefore rejects it.
         await using (await first.ReaderWriterLocks.AcquireReadLockAsync("x", options))
-            await RefusedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
+            await RejectedAsync(() => first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options));
 
         await using ReaderWriterLockHandle read = await first.ReaderWriterLocks.AcquireUpgradeableReadLockAsync("x", options);
         LockHandle other = await second.Locks.AcquireAsync("y", options);
         Task<LockHandle> waiting = first.Locks.AcquireAsync("y", options);
         await cluster.AdvanceAsync(TimeSpan.Zero);
 
-        await RefusedAsync(() => second.Locks.AcquireAsync("x", options));
+        await RejectedAsync(() => second.Locks.AcquireAsync("x", options));
 
         await other.DisposeAsync();
         await (await waiting).DisposeAsync();
 
-        static async Task RefusedAsync(Func<Task> acquire) =>
+        static async Task RejectedAsync(Func<Task> acquire) =>
             Assert.Equal(ErrorCodes.DeadlockDetected, (await Assert.ThrowsAsync<CoordinatorException>(acquire)).Code);
     }
 
@@ -262,8 +263,8 @@ public sealed class HandleTests
         CoordinatorClient client = cluster.CreateClient();
         AcquireOptions brief = new() { MaxHold = TimeSpan.FromMilliseconds(20) };
 
-        ArgumentException refused = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a", brief));
-        Assert.Contains("00:00:00.0210000", refused.Message, StringComparison.Ordinal);
+        ArgumentException rejected = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync("a", brief));
+        Assert.Contains("00:00:00.0210000", rejected.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.TryAcquireAsync("a", brief));
 
         await using LockHandle held = await client.Locks.AcquireAsync("a", brief with { MaxHold = TimeSpan.FromMilliseconds(21) });

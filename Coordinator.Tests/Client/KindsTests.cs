@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests the behavior that is specific to each kind of grant: readers, upgrades, permits, multi-lock acquires and
-/// reentry.
+/// Tests the client behavior that is specific to read locks, lock upgrades, semaphore permits, requests for several
+/// locks and reentrant locks.
 /// </summary>
 public sealed class KindsTests
 {
@@ -20,7 +20,7 @@ public sealed class KindsTests
         object caller = _host.Submit(read);
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Reentrant: true });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding second = Granted(caller);
 
         _host.Submit(new ReleaseOperation(first));
@@ -86,7 +86,7 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Upgrade: true, Shared: false, Reentrant: false });
-        _host.Answer(upgrade, Outcome.Granted, 50);
+        _host.Response(upgrade, Outcome.Granted, 50);
         Assert.Same(first, Granted(caller));
         Assert.Equal(50, first.Token);
         Release(first, token: 50);
@@ -101,11 +101,11 @@ public sealed class KindsTests
 
         object caller = _host.Submit(new AcquireOperation(second, FiveSeconds));
 
-        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.UpgradeInProgress, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
-    public void An_upgrade_waits_until_the_cancel_of_the_previous_upgrade_is_confirmed()
+    public void A_lock_upgrade_waits_until_the_cancellation_of_the_previous_upgrade_is_confirmed()
     {
         Holding read = GrantNow(Read("a"), 42);
         AcquireOperation cancelled = new(read, FiveSeconds);
@@ -116,10 +116,10 @@ public sealed class KindsTests
 
         object caller = _host.Submit(new AcquireOperation(read, FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Answer(sent, Outcome.Cancelled);
-        _host.Answer(cancel, Outcome.Cancelled);
+        _host.Response(sent, Outcome.Cancelled);
+        _host.Response(cancel, Outcome.Cancelled);
 
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.Same(read, Granted(caller));
     }
 
@@ -130,7 +130,7 @@ public sealed class KindsTests
     {
         Holding read = GrantNow(Read("a"), 42);
         _host.Submit(new AcquireOperation(read, FiveSeconds));
-        _host.Answer(_host.Take(), error);
+        _host.Response(_host.Take(), error);
 
         Assert.True(read.IsShared);
         Release(read, token: 42);
@@ -145,8 +145,8 @@ public sealed class KindsTests
         ClientFrame sent = _host.Take();
         _host.Cancel(upgrade);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        _host.Answer(sent, Outcome.Granted, 50);
-        _host.Answer(cancel, Outcome.Cancelled, 50);
+        _host.Response(sent, Outcome.Granted, 50);
+        _host.Response(cancel, Outcome.Cancelled, 50);
 
         Assert.Empty(_host.Sent);
         Assert.True(read.IsShared);
@@ -162,12 +162,12 @@ public sealed class KindsTests
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
-        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.SessionNotFound, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
-    public void Releasing_a_lock_rejects_its_upgrade_that_is_waiting_locally()
+    public void Releasing_a_read_lock_fails_its_upgrade_request_that_is_waiting_in_the_local_queue()
     {
         Holding first = GrantNow(Read("a"), 42);
         GrantJoin(42);
@@ -175,7 +175,7 @@ public sealed class KindsTests
 
         Release(first);
 
-        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.LockNotHeld, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -185,13 +185,13 @@ public sealed class KindsTests
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
         _host.Submit(new HoldingOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
-        _host.Answer(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
+        _host.Response(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
     }
 
     [Fact]
-    public void Only_a_reentrant_acquire_reenters_an_exclusive_lock()
+    public void Only_a_reentrant_acquire_request_reenters_an_exclusive_lock()
     {
         _host.AcquireNow("a", 42);
         object other = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
@@ -202,7 +202,7 @@ public sealed class KindsTests
 
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock.Reentrant);
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.Equal(42, Granted(caller).Token);
     }
 
@@ -222,7 +222,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_multi_lock_acquire_waits_in_each_local_queue_and_its_locks_are_released_individually()
+    public void A_request_for_several_locks_waits_in_each_local_queue_and_its_locks_are_released_individually()
     {
         var (held, _) = _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
@@ -233,22 +233,22 @@ public sealed class KindsTests
         Assert.Equal(("a", "b"), (both.Command.AcquireLock.Name, Assert.Single(both.Command.AcquireLock.Also).Name));
         object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Answer(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
+        _host.Response(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
         Holding holding = Granted(caller);
         object release = _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take(Command.OperationOneofCase.ReleaseLock);
         ClientFrame second = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(["a", "b"], new[] { first.Command.ReleaseLock.Name, second.Command.ReleaseLock.Name });
-        _host.Answer(first, Outcome.Released);
+        _host.Response(first, Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(release));
-        _host.Answer(second, Outcome.Released);
+        _host.Response(second, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[release]);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.False(_host.Completed.ContainsKey(behind));
     }
 
     [Fact]
-    public void A_zero_wait_multi_lock_acquire_fails_if_this_client_holds_one_of_the_locks()
+    public void A_request_for_several_locks_with_a_zero_timeout_fails_if_the_same_client_holds_one_of_them()
     {
         _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, TimeSpan.Zero));
@@ -269,7 +269,7 @@ public sealed class KindsTests
         _host.Cancel(handOver);
 
         Assert.Equal([leads], _host.LostHoldings);
-        _host.Answer(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
+        _host.Response(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
         Assert.Equal(HoldingKind.Election, _host.TakeNext(frame => frame.Command?.ReleaseLock is not null).Command.ReleaseLock.Kind);
     }
 
@@ -278,21 +278,21 @@ public sealed class KindsTests
     {
         Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
         _host.Submit(new HoldingOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
-        _host.Answer(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
+        _host.Response(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
 
         Assert.Equal([leads], _host.LostHoldings);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
-    public void An_upgradeable_reader_requests_the_upgrade_right_and_upgrades_like_any_reader()
+    public void An_upgradeable_read_lock_reserves_the_right_to_upgrade_and_is_upgraded_like_any_read_lock()
     {
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Upgrade: true, Upgradeable: true, Reentrant: false });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding held = Granted(caller);
         Assert.True(held.IsShared);
 
@@ -300,7 +300,7 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Shared: false, Upgrade: true, Upgradeable: false, Reentrant: false });
-        _host.Answer(upgrade, Outcome.Granted, 50);
+        _host.Response(upgrade, Outcome.Granted, 50);
         Assert.False(held.IsShared);
     }
 
@@ -314,7 +314,7 @@ public sealed class KindsTests
         Assert.Empty(_host.Sent);
 
         Release(read);
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Granted(caller);
 
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
@@ -322,23 +322,23 @@ public sealed class KindsTests
     }
 
     /// <summary>
-    /// The first attempt was granted. The retry is rejected by a leader that has not yet applied the feature level
-    /// upgrade.
+    /// The first attempt may have been granted. The retry is rejected by a leader that has not yet applied the feature
+    /// level upgrade, so the client must cancel the request.
     /// </summary>
     [Fact]
-    public void A_resent_acquire_rejected_by_a_leader_at_an_older_feature_level_is_withdrawn()
+    public void A_resent_acquire_request_is_canceled_if_a_leader_at_an_older_feature_level_rejects_it()
     {
         GrantNow(Read("other"), 42);
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         long request = _host.Take(Command.OperationOneofCase.AcquireLock).Command.RequestId;
         _host.Disconnect();
         _host.Connect();
-        _host.Answer(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
+        _host.Response(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
 
-        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((request, true), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
-        _host.Answer(cancel, Outcome.Cancelled, 43);
+        _host.Response(cancel, Outcome.Cancelled, 43);
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
     }
@@ -353,9 +353,9 @@ public sealed class KindsTests
         if (_host.Opened.Count == 0)
         {
             _host.Connect();
-            _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+            _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         }
-        _host.Answer(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
+        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
         return Granted(caller);
     }
 
@@ -368,6 +368,6 @@ public sealed class KindsTests
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(token, frame.Command.ReleaseLock.Token);
-        _host.Answer(frame, Outcome.Released);
+        _host.Response(frame, Outcome.Released);
     }
 }

@@ -4,7 +4,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests leases, which have no session, are safe to retry and have their own deadline (rule 13).</summary>
+/// <summary>
+/// Tests leases. A lease belongs to no session, its requests are safe to retry, and the client treats it as lost before
+/// the cluster lets it expire (safety rule 13).
+/// </summary>
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
@@ -18,7 +21,7 @@ public sealed class LeaseTests
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLease);
         Assert.Equal((0, 0), (frame.Command.SessionId, frame.Command.RequestId));
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
@@ -27,14 +30,14 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_counts_from_the_renewal_send_time()
+    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_the_new_TTL_starts_when_the_renewal_is_sent()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         Assert.Equal(42, renewal.Command.RenewLease.LeaseId);
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Answer(renewal, Outcome.Done);
+        _host.Response(renewal, Outcome.Done);
 
         Assert.Equal(MachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
     }
@@ -75,10 +78,10 @@ public sealed class LeaseTests
         _host.Disconnect();
         _host.Connect();
         ClientFrame again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Answer(again, ErrorCode.NoQuorum);
+        _host.Response(again, ErrorCode.NoQuorum);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Answer(again, ErrorCode.LeaseNotFound);
+        _host.Response(again, ErrorCode.LeaseNotFound);
 
         Assert.Equal([lease], _host.LostLeases);
         _host.PassTicking(Ttl);
@@ -93,7 +96,7 @@ public sealed class LeaseTests
         for (int i = 0; i < 6000; i++)
         {
             _host.Submit(Acquire());
-            _host.Answer(_host.Take(), Outcome.Granted, 100 + i);
+            _host.Response(_host.Take(), Outcome.Granted, 100 + i);
         }
         Assert.InRange(AllocatedByFrames(), 0, 10 * one);
     }
@@ -109,12 +112,12 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_acquire_is_retried_with_the_same_nonce()
+    public void A_lease_acquire_request_is_retried_with_the_same_nonce()
     {
         _host.Submit(Acquire());
         _host.Connect();
         ClientFrame first = _host.Take(Command.OperationOneofCase.AcquireLease);
-        _host.Answer(first, ErrorCode.OutcomeUnknown);
+        _host.Response(first, ErrorCode.OutcomeUnknown);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(first, _host.Take(Command.OperationOneofCase.AcquireLease));
     }
@@ -129,7 +132,7 @@ public sealed class LeaseTests
         _host.Cancel(acquire);
         Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
 
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLease).Command.ReleaseLease.LeaseId);
     }
@@ -139,7 +142,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire());
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -151,8 +154,8 @@ public sealed class LeaseTests
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         object caller = _host.Submit(new ReleaseLeaseOperation("l", 42, lease));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
-        _host.Answer(release, Outcome.Released);
-        _host.Answer(renewal, ErrorCode.LeaseNotFound);
+        _host.Response(release, Outcome.Released);
+        _host.Response(renewal, ErrorCode.LeaseNotFound);
         _host.PassTicking(Ttl);
 
         Assert.True(_host.Completed.ContainsKey(caller));
@@ -168,7 +171,7 @@ public sealed class LeaseTests
         Assert.Equal([lease], _host.LostLeases);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.False(_host.IsStopped);
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -183,7 +186,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void Shutdown_releases_a_lease_that_is_still_being_granted_and_retries_a_pending_release()
+    public void Shutdown_releases_a_lease_that_is_granted_late_and_retries_a_pending_release_request()
     {
         _host.Submit(Acquire());
         _host.Connect();
@@ -197,12 +200,12 @@ public sealed class LeaseTests
 
         Assert.IsType<Completion.Stopped>(_host.Completed[releasing]);
         Assert.Equal(acquire, _host.Take());
-        _host.Answer(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
-        _host.Answer(acquire, Outcome.Granted, 42);
+        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
+        _host.Response(acquire, Outcome.Granted, 42);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.Equal(42, release.Command.ReleaseLease.LeaseId);
         Assert.False(_host.IsStopped);
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -221,7 +224,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire(isRenewed, hasDelay));
         _host.Connect();
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
     }
 }

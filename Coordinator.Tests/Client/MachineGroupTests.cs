@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests the client state machine of one group in a three-group cluster: how it labels frames, which frames it ignores
-/// and which operations it hands to other groups.
+/// Tests the client state machine for one group of a three-group cluster. The tests check the group number in sent
+/// frames, which received frames are ignored, and which operations are rerouted to other groups.
 /// </summary>
 public sealed class MachineGroupTests
 {
@@ -15,7 +15,7 @@ public sealed class MachineGroupTests
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(5);
 
     [Fact]
-    public void Every_frame_carries_the_group_of_the_machine()
+    public void Every_frame_carries_the_group_number_of_the_state_machine_that_sent_it()
     {
         MachineHost host = new(group: 1, groups: 3) { ShowsObservers = true };
         host.Submit(new AcquireOperation(OfGroup1, Wait));
@@ -30,8 +30,8 @@ public sealed class MachineGroupTests
         Assert.Equal(4, host.Sent.Count);
         Assert.All(host.Sent, frame => Assert.Equal(1, frame.Group));
         create = host.TakeNext(frame => frame.Command?.CreateSession is not null);
-        host.Answer(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+        host.Response(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
         ClientFrame observer = host.TakeNext(frame => frame.Watch?.Session is not null);
         Assert.Equal(1, observer.Group);
         host.Disconnect();
@@ -67,16 +67,16 @@ public sealed class MachineGroupTests
         host.Connect();
         long asked = host.Take().CorrelationId;
 
-        host.Receive(Answered(asked, group: 2, index: 900));
+        host.Receive(Responded(asked, group: 2, index: 900));
         Assert.Empty(host.Completed);
-        host.Receive(Answered(asked, group: 1, index: 50));
+        host.Receive(Responded(asked, group: 1, index: 50));
         Assert.IsType<Completion.Read>(host.Completed[caller]);
 
         host.Submit(Read());
         Assert.Equal(50, host.Take().Query.SeenIndex);
 
         static QueryOperation Read() => new(new Query { GetConfig = new GetConfig { Key = OfGroup1 } });
-        static ServerFrame Answered(long asked, int group, long index) => new()
+        static ServerFrame Responded(long asked, int group, long index) => new()
         {
             CorrelationId = asked,
             Query = new QueryAnswer { Position = new Position { Group = group, Index = index } },
@@ -98,7 +98,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Operations_for_other_groups_are_returned_unsent_and_in_order_after_the_first_welcome()
+    public void Operations_for_other_groups_are_returned_for_rerouting_in_order_once_the_group_count_is_known()
     {
         MachineHost host = new();
         object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), Scope.Of(OfGroup2)));
@@ -115,7 +115,7 @@ public sealed class MachineGroupTests
         Assert.Equal([greet, lease, .. elsewhere, watch, spanning], host.Completed.Keys);
         Assert.All(host.Completed.Where(pair => pair.Key != greet), pair => Assert.IsType<Completion.Elsewhere>(pair.Value));
         Assert.Equal(new Completion.Greeted(3), host.Completed[greet]);
-        host.Answer(host.Take(Command.OperationOneofCase.CreateSession),
+        host.Response(host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
@@ -139,7 +139,7 @@ public sealed class MachineGroupTests
         object reading = here.Submit(read);
         here.Connect();
         here.TakeNext(frame => frame.Query is not null);
-        here.Answer(here.Take(Command.OperationOneofCase.CreateSession),
+        here.Response(here.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(2_000_000, here.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.WaitUs);
 
@@ -153,7 +153,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Waiting_for_the_first_welcome_can_time_out_be_canceled_or_be_stopped()
+    public void Waiting_for_the_first_Welcome_frame_ends_on_timeout_cancellation_or_shutdown()
     {
         MachineHost host = new();
         object late = host.Submit(new GreetOperation());

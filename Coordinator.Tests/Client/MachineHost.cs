@@ -11,23 +11,26 @@ internal sealed class MachineHost
 {
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(10);
 
-    /// <summary>The 10 s TTL minus the drift margin of 1 % and 20 ms.</summary>
+    /// <summary>
+    /// How long the client considers its session valid: the TTL of 10 s minus the clock drift margin (1 % of the TTL
+    /// plus 20 ms).
+    /// </summary>
     public static readonly TimeSpan Validity = TimeSpan.FromMilliseconds(9880);
 
     private readonly List<ClientFrame> _questions = [];
     private byte _nonce;
 
-    public MachineHost(int openRequestsMax = 1024, params string[] endpoints) : this(false, openRequestsMax, endpoints)
+    public MachineHost(int maxOpenRequests = 1024, params string[] endpoints) : this(false, maxOpenRequests, endpoints)
     {
     }
 
-    public MachineHost(bool isSingleSession, int openRequestsMax = 1024, params string[] endpoints)
-        : this(0, 0, endpoints, isSingleSession, openRequestsMax)
+    public MachineHost(bool isSingleSession, int maxOpenRequests = 1024, params string[] endpoints)
+        : this(0, 0, endpoints, isSingleSession, maxOpenRequests)
     {
     }
 
     public MachineHost(
-        int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int openRequestsMax = 1024, int seed = 1,
+        int group, int groups, string[]? endpoints = null, bool isSingleSession = false, int maxOpenRequests = 1024, int seed = 1,
         bool followsLeader = false)
     {
         Options = new MachineOptions
@@ -37,7 +40,7 @@ internal sealed class MachineHost
             Endpoints = endpoints is null or [] ? ["http://one"] : endpoints,
             SessionTtl = Ttl,
             RequestTimeout = TimeSpan.FromSeconds(10),
-            OpenRequestsMax = openRequestsMax,
+            OpenRequestsMax = maxOpenRequests,
             IsSingleSession = isSingleSession,
             Seed = seed,
             FollowsLeader = followsLeader,
@@ -64,28 +67,29 @@ internal sealed class MachineHost
 
     public List<int> Disconnects { get; } = [];
 
-    /// <summary>The connections that the machine asked to open in addition to the current one.</summary>
+    /// <summary>The connections that the state machine asked to open in addition to its current connection.</summary>
     public List<(int Link, string Endpoint)> ConnectsBeside { get; } = [];
 
     /// <summary>The sent frames that the test has not examined yet.</summary>
     public Queue<ClientFrame> Sent { get; } = new();
 
     /// <summary>
-    /// The session watches that the machine sends to learn about its grants. If <see cref="ShowsObservers"/> is set,
-    /// they go to <see cref="Sent"/> instead.
+    /// The watch requests with which the client observes the grants of its own session. If <see cref="ShowsObservers"/>
+    /// is set, these requests are added to <see cref="Sent"/> instead.
     /// </summary>
     public List<ClientFrame> Observers { get; } = [];
 
     public bool ShowsObservers { get; init; }
 
     /// <summary>
-    /// Whether the server reaches a quorum. If it does, the machine's quorum probes get a response automatically.
+    /// Whether the simulated server has a quorum. If it does, it responds automatically to the queries with which the
+    /// client checks for a quorum.
     /// </summary>
     public bool HasQuorum { get; set; } = true;
 
     public Dictionary<object, Completion> Completed { get; } = [];
 
-    /// <summary>The items that streams delivered, in order.</summary>
+    /// <summary>The events that watches delivered to their callers, in order.</summary>
     public List<ClientEffect.Arrived> Arrived { get; } = [];
 
     public List<Session> Opened { get; } = [];
@@ -100,7 +104,7 @@ internal sealed class MachineHost
 
     public List<ClientEvent> Logged { get; } = [];
 
-    /// <summary>The type names of the effects, in order, for tests that check ordering.</summary>
+    /// <summary>The type names of the effects that the state machine produced, in order.</summary>
     public List<string> Order { get; } = [];
 
     public bool IsStopped { get; private set; }
@@ -178,18 +182,18 @@ internal sealed class MachineHost
         Drain();
     }
 
-    public void Answer(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
+    public void Response(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
     {
         CorrelationId = frame.CorrelationId,
         Command = new CommandAnswer { Result = result, LeaderHint = hint },
     });
 
-    public void Answer(ClientFrame frame, Outcome outcome, long token = 0) =>
-        Answer(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
+    public void Response(ClientFrame frame, Outcome outcome, long token = 0) =>
+        Response(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
 
-    public void Answer(ClientFrame frame, ErrorCode error) => Answer(frame, new CommandResult { Error = error });
+    public void Response(ClientFrame frame, ErrorCode error) => Response(frame, new CommandResult { Error = error });
 
-    public void AnswerKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
+    public void RespondToKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
     {
         Assert.NotNull(frame.KeepAlive);
         Receive(new ServerFrame
@@ -224,7 +228,8 @@ internal sealed class MachineHost
     }
 
     /// <summary>
-    /// Submits an acquire, connecting and opening a session if necessary, until the AcquireLock frame is sent.
+    /// Submits an acquire request and runs until its AcquireLock frame is sent. Connects and opens a session first if
+    /// necessary.
     /// </summary>
     public (AcquireOperation Operation, object Caller, ClientFrame Frame) StartAcquire(
         TimeSpan wait, string name = "orders/42", long sessionId = 7)
@@ -237,7 +242,7 @@ internal sealed class MachineHost
                 Assert.Fail("Nothing was connected.");
             if (Sent.Count == 0)
                 Connect();
-            Answer(Take(Command.OperationOneofCase.CreateSession),
+            Response(Take(Command.OperationOneofCase.CreateSession),
                 new CommandResult { Outcome = Outcome.Done, SessionId = sessionId });
         }
         return (operation, caller, Take(Command.OperationOneofCase.AcquireLock));
@@ -246,7 +251,7 @@ internal sealed class MachineHost
     public (Holding Holding, object Caller) AcquireNow(string name = "orders/42", long token = 42)
     {
         var (_, caller, frame) = StartAcquire(TimeSpan.FromSeconds(5), name);
-        Answer(frame, Outcome.Granted, token);
+        Response(frame, Outcome.Granted, token);
         return (Assert.IsType<Completion.Acquired>(Completed[caller]).Holding, caller);
     }
 
@@ -254,7 +259,7 @@ internal sealed class MachineHost
         && (frame.Watch?.Session is not null
             || (frame.Abandon is not null && Observers.Exists(observer => observer.CorrelationId == frame.CorrelationId)));
 
-    private static bool IsQuestion(ClientFrame frame) => frame.Query?.GetSession?.SessionId == 1;
+    private static bool IsQuorumCheck(ClientFrame frame) => frame.Query?.GetSession?.SessionId == 1;
 
     private void Drain()
     {
@@ -293,7 +298,7 @@ internal sealed class MachineHost
                 break;
             case ClientEffect.Send send:
                 Assert.Equal(Link, send.Link);
-                if (HasQuorum && IsQuestion(send.Frame))
+                if (HasQuorum && IsQuorumCheck(send.Frame))
                     _questions.Add(send.Frame);
                 else if (!IsObserving(send.Frame))
                     Sent.Enqueue(send.Frame);

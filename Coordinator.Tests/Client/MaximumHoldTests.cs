@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Client;
 
 /// <summary>
 /// Tests that the client treats a grant with a <c>MaxHold</c> as lost before the cluster can grant it to another client
-/// (rule 13).
+/// (safety rule 13).
 /// </summary>
 public sealed class MaximumHoldTests
 {
@@ -19,7 +19,7 @@ public sealed class MaximumHoldTests
         var (caller, frame) = Start();
         Assert.Equal(4_000_000, frame.Command.AcquireLock.MaxHoldUs);
         _host.Pass(TimeSpan.FromMilliseconds(300));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
 
         PassAlive(TimeSpan.FromMilliseconds(3639));
@@ -30,29 +30,29 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_short_hold_is_returned_after_one_round_trip_if_half_of_it_remains()
+    public void A_lock_with_a_short_MaxHold_is_returned_after_one_round_trip_if_half_of_MaxHold_remains()
     {
         var (caller, frame) = Start(Limited with { MaxHold = TimeSpan.FromMilliseconds(200) });
         _host.Pass(TimeSpan.FromMilliseconds(80));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
-        // 200 ms minus 1 % and 20 ms, counted from the send time.
+        // The MaxHold of 200 ms minus the clock drift margin (1 % plus 20 ms), counted from when the request was sent.
         Assert.Equal(TimeSpan.FromMilliseconds(98), holding.Lifetime!.Remaining(_host.Now));
     }
 
     [Theory]
     [InlineData(4000, 3940)]
     [InlineData(2000, 2940)]
-    public void A_grant_after_a_short_wait_is_returned_immediately_and_reading_its_remaining_time_only_extends_it(int measuredMs, int remainingMs)
+    public void After_a_short_wait_the_lock_is_returned_at_once_and_a_later_query_can_only_extend_its_hold_time(int measuredMs, int remainingMs)
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
 
-        _host.Answer(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
-        AnswerRemaining(TimeSpan.FromMilliseconds(measuredMs));
+        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
+        CompleteRemaining(TimeSpan.FromMilliseconds(measuredMs));
 
         Assert.Equal(TimeSpan.FromMilliseconds(remainingMs), holding.Lifetime!.Remaining(_host.Now));
     }
@@ -61,29 +61,30 @@ public sealed class MaximumHoldTests
     public void An_expired_grant_is_released_and_the_next_local_caller_is_served()
     {
         var (_, frame) = Start();
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         PassAlive(Hold);
 
         ClientFrame release = _host.TakeNext(sent => sent.Command?.ReleaseLock is not null);
         Assert.Equal(42, release.Command.ReleaseLock.Token);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
-        _host.Answer(release, ErrorCode.LockNotHeld);
+        _host.Response(release, ErrorCode.LockNotHeld);
     }
 
     [Fact]
-    public void After_a_long_wait_the_remaining_time_is_read_after_a_log_marker_and_counts_from_its_send_time()
+    public void After_a_long_wait_the_client_queries_the_remaining_hold_time_before_it_returns_the_lock()
     {
         object caller = GrantLate(out ClientFrame mark);
         Assert.Equal(1, mark.Command.CancelWait.RequestId);
         Assert.False(mark.Command.CancelWait.ReleaseIfGranted);
         PassAlive(TimeSpan.FromMilliseconds(500));
-        _host.Answer(mark, Outcome.Granted, 42);
+        _host.Response(mark, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
-        AnswerRemaining(TimeSpan.FromSeconds(3));
+        CompleteRemaining(TimeSpan.FromSeconds(3));
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
 
-        // 3 s minus 1 % and 20 ms, of which half a second has passed.
+        // The lock is valid for 3 s minus the clock drift margin (1 % plus 20 ms). Half a second of that time has
+        // already passed.
         PassAlive(TimeSpan.FromMilliseconds(2449));
         Assert.Empty(_host.LostHoldings);
         PassAlive(TimeSpan.FromMilliseconds(1));
@@ -94,20 +95,20 @@ public sealed class MaximumHoldTests
     public void A_grant_that_expires_before_it_is_returned_is_returned_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Answer(mark, ErrorCode.NotWaiting);
+        _host.Response(mark, ErrorCode.NotWaiting);
 
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         Assert.True(holding.Lifetime!.IsOver(_host.Now));
     }
 
     [Fact]
-    public void Canceling_while_the_remaining_time_is_read_releases_the_lock()
+    public void Canceling_while_the_client_queries_the_remaining_hold_time_releases_the_lock()
     {
         AcquireOperation acquire = new(Limited, Timeout.InfiniteTimeSpan);
         object caller = _host.Submit(acquire);
         ClientFrame frame = Open();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         _host.Cancel(acquire);
 
@@ -116,10 +117,10 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void Losing_the_session_while_the_remaining_time_is_read_completes_the_acquire_as_lost()
+    public void Losing_the_session_while_the_client_queries_the_remaining_hold_time_returns_the_lock_as_lost()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Answer(mark, Outcome.Granted, 42);
+        _host.Response(mark, Outcome.Granted, 42);
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
@@ -128,13 +129,13 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_reentry_expires_together_with_the_first_grant()
+    public void A_reentered_lock_expires_together_with_the_first_grant()
     {
         var (_, frame) = Start(Limited with { IsShared = true });
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         PassAlive(TimeSpan.FromSeconds(2));
         _host.Submit(new AcquireOperation(Limited with { IsShared = true }, TimeSpan.Zero));
-        _host.Answer(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
 
         PassAlive(TimeSpan.FromSeconds(2));
 
@@ -145,14 +146,14 @@ public sealed class MaximumHoldTests
     public void An_upgrade_that_had_to_wait_gets_its_full_MaxHold()
     {
         var (reader, frame) = Start(Limited with { IsShared = true });
-        _host.Answer(frame, Outcome.Granted, 41);
+        _host.Response(frame, Outcome.Granted, 41);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[reader]).Holding;
         object upgrade = _host.Submit(new AcquireOperation(holding, Timeout.InfiniteTimeSpan));
         PassAlive(TimeSpan.FromSeconds(3));
-        _host.Answer(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
-        _host.Answer(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
-        AnswerRemaining(Hold);
+        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
+        CompleteRemaining(Hold);
 
         PassAlive(TimeSpan.FromSeconds(3));
         Assert.Empty(_host.LostHoldings);
@@ -169,7 +170,7 @@ public sealed class MaximumHoldTests
     private ClientFrame Open()
     {
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         return _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
@@ -177,13 +178,13 @@ public sealed class MaximumHoldTests
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         mark = _host.TakeNext(sent => sent.Command?.CancelWait is not null);
         return caller;
     }
 
-    private void AnswerRemaining(TimeSpan remaining)
+    private void CompleteRemaining(TimeSpan remaining)
     {
         ClientFrame query = _host.TakeNext(sent => sent.Query is not null);
         LockHolder holder = new() { SessionId = 7, Token = 42, RemainingUs = (long)remaining.TotalMicroseconds };
@@ -203,7 +204,7 @@ public sealed class MaximumHoldTests
             TimeSpan next = _host.Machine.NextTick() < end ? _host.Machine.NextTick() : end;
             _host.Pass(next > _host.Now.Monotonic ? next - _host.Now.Monotonic : TimeSpan.Zero);
             foreach (ClientFrame alive in _host.Sent.Where(frame => frame.KeepAlive is not null).ToArray())
-                _host.AnswerKeepAlive(alive);
+                _host.RespondToKeepAlive(alive);
         }
     }
 }

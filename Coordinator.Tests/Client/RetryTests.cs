@@ -4,7 +4,10 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests request ids, retries, reconnects and leader hints (rule 14).</summary>
+/// <summary>
+/// Tests request ids, retries, reconnects and leader hints. A request that is sent again must take effect only once
+/// (safety rule 14).
+/// </summary>
 public sealed class RetryTests
 {
     private readonly MachineHost _host = new();
@@ -23,10 +26,10 @@ public sealed class RetryTests
         Assert.Equal([1, 2, 3], new[] { first, second, third }.Select(frame => frame.Command.RequestId));
         Assert.All([first, second, third], frame => Assert.Equal(1, frame.Command.AnsweredBelow));
 
-        _host.Answer(second, Outcome.Done);
+        _host.Response(second, Outcome.Done);
         _host.Submit(Put());
         Assert.Equal(1, _host.Take().Command.AnsweredBelow);
-        _host.Answer(first, Outcome.Granted, 42);
+        _host.Response(first, Outcome.Granted, 42);
         _host.Submit(Put());
         Assert.Equal(3, _host.Take().Command.AnsweredBelow);
     }
@@ -55,16 +58,16 @@ public sealed class RetryTests
         _host.Connect();
         _host.Take();
         ClientFrame repeat = _host.Take();
-        ServerFrame answer = new()
+        ServerFrame response = new()
         {
             CorrelationId = frame.CorrelationId,
             Command = new CommandAnswer { Result = new CommandResult { Outcome = Outcome.Granted, Token = 42 } },
         };
         // A response from the previous connection is ignored, because the retry gets its own response.
-        _host.Receive(old, answer);
+        _host.Receive(old, response);
         Assert.Empty(_host.Completed);
-        _host.Answer(repeat, Outcome.Granted, 42);
-        _host.Receive(answer);
+        _host.Response(repeat, Outcome.Granted, 42);
+        _host.Receive(response);
         Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
@@ -80,18 +83,18 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Answer(put, error);
+        _host.Response(put, error);
         Assert.Empty(_host.Sent);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(put, _host.Take());
-        _host.Answer(put, Outcome.Done);
-        Assert.IsType<Completion.Answered>(_host.Completed[caller]);
+        _host.Response(put, Outcome.Done);
+        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_release_rejected_as_overloaded_suspends_one_wait_to_make_room()
+    public void When_the_server_rejects_a_release_as_overloaded_the_client_suspends_one_lock_wait_to_make_room()
     {
         var (holding, _) = _host.AcquireNow();
         ClientFrame wait = new();
@@ -103,13 +106,13 @@ public sealed class RetryTests
         }
         object caller = _host.Submit(new ReleaseOperation(holding));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Answer(release, ErrorCode.Overloaded);
+        _host.Response(release, ErrorCode.Overloaded);
 
         ClientFrame abandon = _host.Take();
         Assert.Equal((wait.CorrelationId, true), (abandon.CorrelationId, abandon.Abandon is not null));
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(release, _host.Take());
-        _host.Answer(release, Outcome.Released);
+        _host.Response(release, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
 
         _host.PassTicking(TimeSpan.FromSeconds(2));
@@ -119,16 +122,16 @@ public sealed class RetryTests
     [Fact]
     public void A_lock_can_be_downgraded_and_released_even_at_the_open_request_limit()
     {
-        MachineHost host = new(openRequestsMax: 1);
+        MachineHost host = new(maxOpenRequests: 1);
         var (holding, _) = host.AcquireNow();
         host.Submit(new AcquireOperation("another", Timeout.InfiniteTimeSpan));
         host.Take(Command.OperationOneofCase.AcquireLock);
         host.Submit(Put());
         host.Take(Command.OperationOneofCase.PutConfig);
-        Assert.IsType<Completion.Refused>(host.Completed[host.Submit(Put())]);
+        Assert.IsType<Completion.Rejected>(host.Completed[host.Submit(Put())]);
 
         host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
-        host.Answer(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
+        host.Response(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
     }
@@ -141,17 +144,17 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Answer(_host.Take(), error);
-        Assert.Equal(error, Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Error);
+        _host.Response(_host.Take(), error);
+        Assert.Equal(error, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
-    public void A_permanently_rejected_session_fails_the_requests_that_wait_for_it()
+    public void When_session_creation_is_permanently_rejected_the_requests_that_need_the_session_fail()
     {
         object caller = _host.Submit(Put());
         _host.Connect();
-        _host.Answer(_host.Take(), ErrorCode.InvalidTtl);
-        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        _host.Response(_host.Take(), ErrorCode.InvalidTtl);
+        Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Fact]
@@ -160,7 +163,7 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Answer(put, ErrorCode.NoQuorum);
+        _host.Response(put, ErrorCode.NoQuorum);
         KeepAliveThrough(TimeSpan.FromSeconds(10));
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
 
@@ -171,7 +174,7 @@ public sealed class RetryTests
         ClientFrame revoke = Assert.Single(_host.Sent, frame => frame.Command is not null);
         Assert.Equal(put.Command.RequestId, revoke.Command.CancelWait.RequestId);
         _host.Sent.Clear();
-        _host.Answer(revoke, ErrorCode.NotWaiting);
+        _host.Response(revoke, ErrorCode.NotWaiting);
         ClientFrame next = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.True(next.Command.AnsweredBelow > put.Command.RequestId);
     }
@@ -192,14 +195,14 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Answer(_host.Take(), ErrorCode.SessionNotFound);
+        _host.Response(_host.Take(), ErrorCode.SessionNotFound);
         Assert.Single(_host.Lost);
-        _host.Answer(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.Equal(8, put.Command.SessionId);
-        _host.Answer(put, Outcome.Done);
-        Assert.IsType<Completion.Answered>(_host.Completed[caller]);
+        _host.Response(put, Outcome.Done);
+        Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Theory]
@@ -216,12 +219,12 @@ public sealed class RetryTests
             _host.Connect();
         }
 
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
 
         if (isRepeated)
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<Completion.Answered>(_host.Completed[caller]).Answer.Result.Error);
+            Assert.Equal(ErrorCode.ReleaseNotChecked, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
     [Fact]
@@ -232,7 +235,7 @@ public sealed class RetryTests
         _host.Take();
         _host.Disconnect();
         _host.Connect();
-        _host.Answer(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
+        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
     }
 
@@ -276,19 +279,19 @@ public sealed class RetryTests
         }
         Completion.TimedOut timedOut = Assert.IsType<Completion.TimedOut>(_host.Completed[caller]);
         Assert.Contains("StorageUnavailable", timedOut.Message, StringComparison.Ordinal);
-        Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Refusal);
+        Assert.Equal(ErrorCode.StorageUnavailable, timedOut.Rejection);
 
-        // The rejection is not attributed to a later request.
+        // The error of a later request must not report the rejection of the earlier request.
         caller = _host.Submit(Read("k"));
         _host.Disconnect("gone");
         _host.PassTicking(TimeSpan.FromSeconds(11));
-        Assert.Null(Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Refusal);
+        Assert.Null(Assert.IsType<Completion.TimedOut>(_host.Completed[caller]).Rejection);
 
         static QueryOperation Read(string key) => new(new Query { GetConfig = new GetConfig { Key = key } });
     }
 
     [Fact]
-    public void A_canceled_read_is_abandoned_at_the_server()
+    public void Canceling_a_read_sends_an_Abandon_frame_to_the_server()
     {
         QueryOperation read = new(new Query { GetConfig = new GetConfig { Key = "k" } });
         object caller = _host.Submit(read);
@@ -325,7 +328,7 @@ public sealed class RetryTests
         _host.Submit(Put());
         ClientFrame put = _host.Take();
         int old = _host.Link;
-        _host.Answer(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
+        _host.Response(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
         Assert.Equal([old], _host.Disconnects);
         Assert.Equal("http://leader:7400", _host.Connects[^1]);
         _host.Connect();
@@ -343,7 +346,7 @@ public sealed class RetryTests
         MachineHost host = new(1024, endpoint);
         host.Submit(Put());
         host.Connect();
-        host.Answer(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
+        host.Response(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
         Assert.Empty(host.Disconnects);
     }
 
@@ -355,7 +358,7 @@ public sealed class RetryTests
         host.Connect();
         for (int i = 0; i < 4; i++)
         {
-            host.Answer(host.Take(), ErrorCode.NotLeader);
+            host.Response(host.Take(), ErrorCode.NotLeader);
             host.PassTicking(TimeSpan.FromMilliseconds(300));
         }
         Assert.Equal("http://two", host.Connects[^1]);
@@ -366,7 +369,7 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        _host.PassTicking(_host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        _host.PassTicking(_host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Empty(_host.Disconnects);
         _host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Single(_host.Disconnects);
@@ -378,14 +381,14 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Submit(Put());
-        TimeSpan almost = _host.Options.SilenceMax - TimeSpan.FromMilliseconds(1);
+        TimeSpan almost = _host.Options.MaxSilence - TimeSpan.FromMilliseconds(1);
         for (int part = 0; part < 2; part++)
         {
             _host.PassTicking(almost);
             _host.Machine.Heard(_host.Link, TimeSpan.Zero, _host.Now);
         }
         Assert.Empty(_host.Disconnects);
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Single(_host.Disconnects);
     }
 
@@ -408,11 +411,11 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void The_client_reconnects_if_the_server_never_sends_a_welcome()
+    public void The_client_reconnects_if_the_server_never_sends_a_Welcome_frame()
     {
         _host.Submit(Put());
         _host.Machine.Connected(_host.Link, _host.Now);
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Equal(2, _host.Connects.Count);
     }
 
@@ -421,14 +424,14 @@ public sealed class RetryTests
     {
         MachineHost host = new(1024, "http://one", "http://two");
         host.Submit(Put());
-        host.PassTicking(2 * host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Single(host.Disconnects);
         host.PassTicking(TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
 
-        host.PassTicking(2 * host.Options.SilenceMax - TimeSpan.FromMilliseconds(1));
+        host.PassTicking(2 * host.Options.MaxSilence - TimeSpan.FromMilliseconds(1));
         Assert.Equal(2, host.Disconnects.Count);
-        Assert.Equal(TimeSpan.FromSeconds(5), host.Options.ConnectMax(1000));
+        Assert.Equal(TimeSpan.FromSeconds(5), host.Options.MaxConnect(1000));
     }
 
     [Theory]
@@ -445,12 +448,12 @@ public sealed class RetryTests
 
         _host.Receive(new ServerFrame { CorrelationId = query.CorrelationId, Query = new QueryAnswer() });
         _host.Submit(new QueryOperation(new Query()));
-        _host.PassTicking(_host.Options.SilenceMax);
+        _host.PassTicking(_host.Options.MaxSilence);
         Assert.Single(_host.Disconnects);
     }
 
     [Fact]
-    public void A_wait_needs_no_response_as_long_as_keep_alives_succeed()
+    public void Waiting_for_a_lock_does_not_close_the_connection_as_long_as_keep_alives_succeed()
     {
         _host.StartAcquire(Timeout.InfiniteTimeSpan);
         KeepAliveThrough(TimeSpan.FromMinutes(10));
@@ -459,7 +462,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_goodbye_moves_the_client_and_its_pending_requests_to_the_next_server()
+    public void A_Goodbye_frame_moves_the_client_and_its_pending_requests_to_the_next_server()
     {
         MachineHost host = new(1024, "http://one", "http://two");
         var (_, _, frame) = host.StartAcquire(Timeout.InfiniteTimeSpan);
@@ -492,13 +495,13 @@ public sealed class RetryTests
             CorrelationId = _host.Take().CorrelationId,
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "no" },
         });
-        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+        Assert.Equal(ErrorCode.InvalidRequest, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_oversized_request_is_not_resent_after_an_uncorrelated_RequestTooLarge_failure(bool isRepeated)
+    public void An_oversized_request_is_not_resent_after_a_RequestTooLarge_failure_that_names_no_request(bool isRepeated)
     {
         _host.AcquireNow();
         PutConfig large = new() { Key = "k", Value = ByteString.CopyFrom(new byte[Limits.RequestBytesMax]) };
@@ -520,7 +523,7 @@ public sealed class RetryTests
         if (isRepeated)
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
         else
-            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Refused>(_host.Completed[caller]).Code);
+            Assert.Equal(ErrorCode.RequestTooLarge, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal("k", Assert.Single(_host.Sent, frame => frame.Command?.PutConfig is not null).Command.PutConfig.Key);
         Assert.Equal(isRepeated, _host.Sent.Any(frame => frame.Command?.CancelWait is not null));
         Assert.False(_host.Completed.ContainsKey(other));
@@ -535,16 +538,16 @@ public sealed class RetryTests
         host.Submit(Put());
         host.Submit(Put());
         object third = host.Submit(Put());
-        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Refused>(host.Completed[third]).Code);
+        Assert.Equal(ErrorCode.TooManyOpenRequests, Assert.IsType<Completion.Rejected>(host.Completed[third]).Code);
         host.Sent.Clear();
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
     }
 
     [Fact]
-    public void Lock_waits_leave_room_for_other_requests_and_local_waiters_do_not_count_toward_the_limit()
+    public void Requests_that_wait_for_locks_do_not_exhaust_the_open_request_limit_of_the_client()
     {
-        MachineHost host = new(openRequestsMax: 2);
+        MachineHost host = new(maxOpenRequests: 2);
         var (holding, _) = host.AcquireNow("jammed");
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(new AcquireOperation("jammed", Timeout.InfiniteTimeSpan)))];
         Assert.Empty(host.Completed.Keys.Intersect(waiting));
@@ -553,20 +556,20 @@ public sealed class RetryTests
         Assert.Equal([-1, -1, 0], host.Sent.Select(frame => frame.Command.AcquireLock.WaitUs));
         host.Sent.Clear();
         object put = host.Submit(Put());
-        host.Answer(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
-        Assert.IsType<Completion.Answered>(host.Completed[put]);
+        host.Response(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
+        Assert.IsType<Completion.Responded>(host.Completed[put]);
 
-        // A caller that reaches the head of the local queue is not rejected because of the limit.
+        // The open request limit does not reject a caller that reaches the head of the client's local queue.
         host.Submit(new ReleaseOperation(holding));
-        host.Answer(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Response(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
     }
 
     [Fact]
-    public void A_contended_semaphore_leaves_room_for_other_acquires_and_a_try_still_goes_to_the_cluster()
+    public void Many_waiters_for_one_semaphore_do_not_block_other_acquire_requests_of_the_same_client()
     {
-        MachineHost host = new(openRequestsMax: 4);
+        MachineHost host = new(maxOpenRequests: 4);
         host.AcquireNow();
         host.Sent.Clear();
         object[] waiting = [.. Enumerable.Range(0, 100).Select(_ => host.Submit(Permit(Timeout.InfiniteTimeSpan)))];
@@ -576,16 +579,16 @@ public sealed class RetryTests
         host.Sent.Clear();
 
         object other = host.Submit(new AcquireOperation("other", Timeout.InfiniteTimeSpan));
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[other]);
         object tried = host.Submit(Permit(TimeSpan.Zero));
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
         Assert.IsType<Completion.NotAcquired>(host.Completed[tried]);
 
         // Each grant lets the next local waiter send its request to the cluster.
-        host.Answer(sent[0], Outcome.Granted, 51);
+        host.Response(sent[0], Outcome.Granted, 51);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
-        host.Answer(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
+        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[2]]);
 
         static AcquireOperation Permit(TimeSpan wait) =>
@@ -593,7 +596,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Shutdown_leaves_locks_that_are_still_in_use_to_expire_and_releases_the_rest()
+    public void Shutdown_releases_all_locks_except_those_that_are_marked_to_expire_with_the_session()
     {
         var (led, _) = _host.AcquireNow("led");
         led.IsLeftToExpire = true;
@@ -609,7 +612,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Shutdown_notifies_holders_first_then_ends_the_session_and_stops_after_the_response()
+    public void Shutdown_notifies_lock_holders_before_it_ends_the_session_and_then_waits_for_the_response()
     {
         _host.AcquireNow();
         object open = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
@@ -619,19 +622,19 @@ public sealed class RetryTests
         Assert.Equal(["SessionLost", "Send", "Completed"], _host.Order);
         Assert.IsType<Completion.Stopped>(_host.Completed[open]);
         Assert.False(_host.IsStopped);
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
         Assert.Equal(TimeSpan.MaxValue, _host.Machine.NextTick());
     }
 
     /// <summary>
-    /// If the client only ended the session, the lock would stay blocked for its minimum hold time although the job
-    /// never ran.
+    /// The lock may already have been granted. If the client only ended the session, the lock would stay blocked for
+    /// its minimum hold time, although the caller never used it.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Shutdown_cancels_a_pending_AtLeast_acquire_before_it_ends_the_session(bool isCancelled)
+    public void Shutdown_cancels_a_pending_request_with_a_minimum_hold_time_before_it_ends_the_session(bool isCancelled)
     {
         _host.AcquireNow();
         AcquireOperation job = AtLeast("job");
@@ -640,7 +643,7 @@ public sealed class RetryTests
         if (isCancelled)
         {
             _host.Cancel(job);
-            _host.Answer(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
+            _host.Response(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
         }
 
         _host.Shutdown();
@@ -651,13 +654,13 @@ public sealed class RetryTests
         _host.Disconnect();
         _host.Connect();
         Assert.Equal(takenBack, _host.Take());
-        _host.Answer(takenBack, Outcome.Cancelled, 50);
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Response(takenBack, Outcome.Cancelled, 50);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
     }
 
     [Fact]
-    public void An_undelivered_grant_of_a_lost_session_is_canceled_before_the_lock_is_requested_again()
+    public void After_a_session_loss_a_pending_request_with_a_minimum_hold_time_is_canceled_before_it_is_retried()
     {
         _host.AcquireNow();
         object caller = _host.Submit(AtLeast("job"));
@@ -689,19 +692,21 @@ public sealed class RetryTests
         Assert.True(_host.IsStopped);
     }
 
-    /// <summary>Every unnecessary tick request would make the client loop spin.</summary>
+    /// <summary>
+    /// If the state machine requested timer ticks without a delay, the client loop would busy-wait during shutdown.
+    /// </summary>
     [Fact]
     public void Shutdown_without_a_quorum_waits_between_retries()
     {
         _host.AcquireNow();
         _host.Shutdown();
-        _host.Answer(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
+        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
         int ticks = 0;
         while (!_host.IsStopped)
         {
             _host.Pass(_host.Machine.NextTick() - _host.Now.Monotonic);
             if (_host.Sent.TryDequeue(out ClientFrame? again))
-                _host.Answer(again, ErrorCode.NoQuorum);
+                _host.Response(again, ErrorCode.NoQuorum);
             Assert.InRange(++ticks, 1, 100);
         }
     }
@@ -723,9 +728,9 @@ public sealed class RetryTests
             while (_host.Sent.TryDequeue(out ClientFrame? frame))
             {
                 if (frame.KeepAlive is not null)
-                    _host.AnswerKeepAlive(frame);
+                    _host.RespondToKeepAlive(frame);
                 else if (frame.Command is { PutConfig: not null })
-                    _host.Answer(frame, ErrorCode.NoQuorum);
+                    _host.Response(frame, ErrorCode.NoQuorum);
             }
         }
     }

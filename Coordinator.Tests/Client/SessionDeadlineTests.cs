@@ -3,17 +3,20 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests rule 13 and the session lifecycle.</summary>
+/// <summary>
+/// Tests the session lifecycle. The client must treat a session as lost before the cluster lets it expire (safety rule
+/// 13).
+/// </summary>
 public sealed class SessionDeadlineTests
 {
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_session_lives_for_its_TTL_minus_the_margin_from_when_the_create_was_sent()
+    public void A_session_is_valid_for_its_TTL_minus_the_drift_margin_counted_from_when_it_was_requested()
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
-        _host.Answer(frame, Outcome.Granted, 42);
+        _host.Response(frame, Outcome.Granted, 42);
 
         _host.Pass(MachineHost.Validity - Instant);
         Assert.Empty(_host.Lost);
@@ -22,7 +25,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_deadline_of_a_retried_create_counts_from_the_first_attempt()
+    public void The_session_deadline_counts_from_the_first_attempt_when_session_creation_is_retried()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
@@ -33,7 +36,7 @@ public sealed class SessionDeadlineTests
         ClientFrame second = _host.Take();
         Assert.Equal(first, second);
 
-        _host.Answer(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Pass(MachineHost.Validity - TimeSpan.FromSeconds(1) - Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
@@ -42,19 +45,19 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_create_that_has_not_succeeded_after_half_the_TTL_is_restarted_with_a_new_nonce()
+    public void Session_creation_is_restarted_with_a_new_nonce_if_it_has_not_succeeded_after_half_the_TTL()
     {
         _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
         ClientFrame first = _host.Take();
-        _host.Answer(first, ErrorCode.NoQuorum);
+        _host.Response(first, ErrorCode.NoQuorum);
         _host.Pass(MachineHost.Validity / 2);
 
         ClientFrame second = _host.Take();
         Assert.NotEqual(first.Command.CreateSession.Nonce, second.Command.CreateSession.Nonce);
-        _host.Answer(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Empty(_host.Opened);
-        _host.Answer(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         Assert.Equal(8, Assert.Single(_host.Opened).Id);
     }
 
@@ -72,7 +75,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void The_new_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
+    public void The_new_session_deadline_counts_from_the_send_time_of_the_confirmed_keep_alive()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -80,7 +83,7 @@ public sealed class SessionDeadlineTests
         TimeSpan sent = _host.Now.Monotonic;
         _host.Pass(MachineHost.Validity / 9);
         _host.Take();
-        _host.AnswerKeepAlive(first);
+        _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
         _host.Pass(sent + MachineHost.Validity - Instant - _host.Now.Monotonic);
@@ -90,7 +93,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_deadline()
+    public void A_late_response_to_an_older_keep_alive_does_not_shorten_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -98,8 +101,8 @@ public sealed class SessionDeadlineTests
         _host.Pass(MachineHost.Validity / 9);
         ClientFrame second = _host.Take();
         TimeSpan sent = _host.Now.Monotonic;
-        _host.AnswerKeepAlive(second);
-        _host.AnswerKeepAlive(first);
+        _host.RespondToKeepAlive(second);
+        _host.RespondToKeepAlive(first);
 
         _host.Disconnect();
         _host.Pass(sent + MachineHost.Validity - Instant - _host.Now.Monotonic);
@@ -107,7 +110,7 @@ public sealed class SessionDeadlineTests
     }
 
     [Fact]
-    public void A_keep_alive_response_from_a_previous_connection_does_not_extend_the_deadline()
+    public void A_keep_alive_response_from_a_previous_connection_does_not_extend_the_session_deadline()
     {
         _host.AcquireNow();
         TimeSpan created = _host.Now.Monotonic;
@@ -143,7 +146,7 @@ public sealed class SessionDeadlineTests
             _host.PassTicking(TimeSpan.FromMilliseconds(10));
         _host.Connect();
         Assert.Equal(end, _host.Take());
-        _host.Answer(end, ErrorCode.SessionNotFound);
+        _host.Response(end, ErrorCode.SessionNotFound);
         _host.PassTicking(TimeSpan.FromHours(1));
         Assert.Empty(_host.Sent);
     }
@@ -153,15 +156,15 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(5) }, TimeSpan.Zero));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Answer(_host.Take(), Outcome.Granted, 42);
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Response(_host.Take(), Outcome.Granted, 42);
         _host.Pass(MachineHost.Validity);
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Sent);
     }
 
     [Fact]
-    public void A_backward_wall_clock_jump_does_not_extend_the_deadline()
+    public void A_backward_wall_clock_jump_does_not_extend_the_session_deadline()
     {
         _host.AcquireNow();
         _host.Pass(Instant, TimeSpan.FromHours(-1));
@@ -185,14 +188,14 @@ public sealed class SessionDeadlineTests
         _host.Pass(TimeSpan.Zero, TimeSpan.FromHours(1));
         Assert.False(_host.Completed.ContainsKey(caller));
 
-        _host.AnswerKeepAlive(_host.TakeNext(sent => sent.KeepAlive is not null), ErrorCode.SessionNotFound);
+        _host.RespondToKeepAlive(_host.TakeNext(sent => sent.KeepAlive is not null), ErrorCode.SessionNotFound);
 
         Assert.Single(_host.Lost);
         Assert.False(_host.Completed.ContainsKey(caller));
     }
 
     [Fact]
-    public void The_machine_requests_a_tick_to_check_the_wall_clock_well_before_the_deadline()
+    public void The_client_checks_the_wall_clock_at_least_every_500_ms_while_it_has_a_session()
     {
         _host.AcquireNow();
         Assert.True(_host.Machine.NextTick() - _host.Now.Monotonic <= TimeSpan.FromMilliseconds(500));
@@ -209,12 +212,12 @@ public sealed class SessionDeadlineTests
         if (isPushed)
             _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
         else
-            _host.AnswerKeepAlive(keepAlive, ErrorCode.SessionNotFound);
+            _host.RespondToKeepAlive(keepAlive, ErrorCode.SessionNotFound);
         Assert.Single(_host.Lost);
     }
 
     [Fact]
-    public void A_lost_session_is_replaced_at_the_next_acquire_and_never_revived()
+    public void A_lost_session_is_never_revived_and_the_next_acquire_request_opens_a_new_session()
     {
         var (holding, _) = _host.AcquireNow();
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
@@ -223,7 +226,7 @@ public sealed class SessionDeadlineTests
         var (_, caller, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5), sessionId: 8);
         Assert.Equal(8, frame.Command.SessionId);
         Assert.Equal(1, frame.Command.RequestId);
-        _host.Answer(frame, Outcome.Granted, 50);
+        _host.Response(frame, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Equal(SessionPhase.Over, holding.Session.Phase);
     }
@@ -247,7 +250,7 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         _host.Connect();
-        _host.Answer(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
+        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
         _host.Pass(TimeSpan.FromMilliseconds(4929));
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);

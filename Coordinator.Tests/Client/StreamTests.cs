@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Tests.Client;
 
-/// <summary>Tests where a watch resumes and what its consumer receives.</summary>
+/// <summary>
+/// Tests from which revision a watch resumes after a failure, and which updates its consumer receives.
+/// </summary>
 public sealed class StreamTests
 {
     [Fact]
@@ -22,7 +24,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void After_a_reconnect_a_watch_resumes_from_its_position_and_sends_the_seen_index()
+    public void After_a_reconnect_a_watch_resumes_from_its_next_revision_and_sends_the_highest_log_index_it_has_seen()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
@@ -38,7 +40,7 @@ public sealed class StreamTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_seen_index(bool isPaused)
+    public void Connecting_to_a_different_cluster_ends_the_watch_and_resets_the_highest_log_index_seen(bool isPaused)
     {
         StreamHost watch = new();
         watch.Host.Disconnect();
@@ -65,7 +67,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_from_now_resumes_from_the_start_revision_that_the_cluster_assigned()
+    public void A_watch_without_a_start_revision_resumes_from_the_revision_that_the_cluster_assigned()
     {
         StreamHost watch = new(from: 0);
         Assert.Equal(0, watch.AskedFrom);
@@ -91,7 +93,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_progress_mark_on_a_page_that_ends_mid_revision_does_not_skip_the_rest_of_the_revision()
+    public void A_watch_does_not_skip_the_rest_of_a_revision_when_a_batch_of_events_ends_in_the_middle_of_it()
     {
         StreamHost watch = new();
         watch.Receive(Half(7, StreamHost.Put(6)));
@@ -111,7 +113,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void Pages_from_a_previous_connection_or_request_are_ignored()
+    public void Watch_events_from_a_previous_connection_or_request_are_ignored()
     {
         StreamHost watch = new();
         (int link, long id) = (watch.Host.Link, watch.Asked.CorrelationId);
@@ -125,7 +127,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_goodbye_moves_the_watch_to_the_next_server()
+    public void A_Goodbye_frame_moves_the_watch_to_the_next_server()
     {
         StreamHost watch = new(endpoints: ["http://one", "http://two"]);
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
@@ -151,7 +153,7 @@ public sealed class StreamTests
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
 
-        watch.Refuse(error);
+        watch.Reject(error);
         Assert.Empty(watch.Host.Sent);
         watch.Host.PassTicking(TimeSpan.FromSeconds(5));
 
@@ -174,7 +176,7 @@ public sealed class StreamTests
     {
         StreamHost watch = new();
 
-        watch.Refuse(error);
+        watch.Reject(error);
 
         Assert.Equal(new Completion.StreamEnded(error, "", 9), watch.End);
         watch.Host.PassTicking(TimeSpan.FromMinutes(1));
@@ -188,11 +190,11 @@ public sealed class StreamTests
         watch.Receive(StreamHost.Page(6, StreamHost.Put(5)));
 
         int tries = 1;
-        for (watch.Refuse(ErrorCode.QuotaExceeded); watch.End is null && tries < 100; tries++)
+        for (watch.Reject(ErrorCode.QuotaExceeded); watch.End is null && tries < 100; tries++)
         {
             watch.Host.PassTicking(TimeSpan.FromSeconds(5));
             watch.TakeWatch();
-            watch.Refuse(ErrorCode.QuotaExceeded);
+            watch.Reject(ErrorCode.QuotaExceeded);
         }
 
         Assert.Equal(new Completion.StreamEnded(ErrorCode.QuotaExceeded, "", 9), watch.End);
@@ -210,7 +212,7 @@ public sealed class StreamTests
             Failure = new Failure { Code = ErrorCode.InvalidRequest, Message = "unknown" },
         });
 
-        Assert.Equal(new Completion.Refused(ErrorCode.InvalidRequest, "unknown"), watch.End);
+        Assert.Equal(new Completion.Rejected(ErrorCode.InvalidRequest, "unknown"), watch.End);
     }
 
     [Fact]
@@ -240,7 +242,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_canceled_watch_is_abandoned_at_the_server_and_its_pages_are_ignored()
+    public void A_canceled_watch_is_stopped_on_the_server_and_its_later_events_are_ignored()
     {
         StreamHost watch = new();
 
@@ -272,8 +274,8 @@ public sealed class StreamTests
     public void Progress_is_reported_only_to_consumers_that_request_it()
     {
         StreamHost quiet = new();
-        StreamHost told = new(reportProgress: true);
-        foreach (StreamHost watch in new[] { quiet, told })
+        StreamHost reported = new(reportProgress: true);
+        foreach (StreamHost watch in new[] { quiet, reported })
         {
             watch.Receive(StreamHost.Page(9));
             watch.Receive(StreamHost.Page(9));
@@ -281,8 +283,8 @@ public sealed class StreamTests
         }
 
         Assert.Equal([9], quiet.Delivered);
-        Assert.Equal([8, 9], told.Delivered);
-        Assert.Empty(told.Items[0].Events);
+        Assert.Equal([8, 9], reported.Delivered);
+        Assert.Empty(reported.Items[0].Events);
     }
 
     [Fact]
@@ -307,23 +309,23 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_session_watch_restarts_on_each_connection_and_ignores_older_notices()
+    public void A_session_watch_restarts_on_each_connection_and_ignores_notifications_older_than_the_last_one()
     {
         MachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));
         host.Connect();
-        Tell(host, host.Take(), 20);
+        Report(host, host.Take(), 20);
         host.Disconnect();
         host.Connect();
         ClientFrame again = host.Take();
         Assert.Equal(0, again.Watch.Session.SeenNotice);
-        Tell(host, again, 19);
-        Tell(host, again, 20);
+        Report(host, again, 19);
+        Report(host, again, 20);
 
         Assert.Equal([20, 20], host.Arrived.Select(arrived => ((StreamItem.Session)arrived.Item).Notices.Notice));
     }
 
-    private static void Tell(MachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
+    private static void Report(MachineHost host, ClientFrame asked, long notice) => host.Receive(new ServerFrame
     {
         CorrelationId = asked.CorrelationId,
         WatchPage = new WatchPage { Session = new SessionNotices { SessionId = 7, Notice = notice } },

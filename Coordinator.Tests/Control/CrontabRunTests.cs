@@ -6,7 +6,10 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Tests one crontab line on several machines with different clocks, on virtual time.</summary>
+/// <summary>
+/// Tests <c>coordctl job run</c> when cron invokes it on several machines whose clocks differ. The tests use virtual
+/// time.
+/// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 public sealed class CrontabRunTests : IAsyncLifetime
 {
@@ -17,7 +20,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
 
     private readonly TestCluster _cluster = new(new TestClusterOptions { StartTime = Midnight });
     private readonly List<(JobRun Run, string Machine)> _runs = [];
-    private readonly List<string> _told = [];
+    private readonly List<string> _reported = [];
     private readonly Lock _lock = new();
 
     /// <summary>The command that a machine runs. By default, it succeeds immediately.</summary>
@@ -39,7 +42,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         {
             DateTimeOffset due = Midnight + TimeSpan.FromHours(24 * night + 2);
             TimeSpan[] ahead = [.. machines.Select(_ => TimeSpan.FromSeconds(random.Next(-60, 61)))];
-            // The machine whose clock is furthest ahead calls first.
+            // Cron starts the command first on the machine whose clock is furthest ahead.
             int[] order = [.. Enumerable.Range(0, 3).OrderByDescending(i => ahead[i])];
             List<Task<int>> calls = [];
             foreach (int i in order)
@@ -53,14 +56,14 @@ public sealed class CrontabRunTests : IAsyncLifetime
             Assert.Equal(night + 1, _runs.Count);
             Assert.Equal(due, _runs[^1].Run.ScheduledFor);
         }
-        Assert.Equal(2 * Nights, _told.Count(line => line.Contains("machine-", StringComparison.Ordinal)));
+        Assert.Equal(2 * Nights, _reported.Count(line => line.Contains("machine-", StringComparison.Ordinal)));
         Assert.True(_runs.Select(run => run.Machine).Distinct().Count() > 1);
     }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task If_the_machine_dies_a_waiting_machine_restarts_the_run_only_if_configured(bool isAgain)
+    public async Task If_a_machine_fails_during_a_run_a_waiting_machine_restarts_the_run_only_if_configured_to(bool isAgain)
     {
         TaskCompletionSource<CrontabResult> never = new();
         Do = (run, _) => run.Attempt == 1 ? never.Task : Task.FromResult(Succeeded);
@@ -84,7 +87,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(7, await CallAsync(machine, "@daily"));
         Assert.Equal(0, await CallAsync(machine, "@daily"));
-        Assert.Contains("The job failed on one: exit code 7", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("The job failed on one: exit code 7", Assert.Single(_reported), StringComparison.Ordinal);
 
         await _cluster.SkipAsync(TimeSpan.FromDays(1));
         Do = (run, failures) => Task.FromResult(failures == 2
@@ -106,7 +109,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         await signal.CancelAsync();
         Assert.Equal(7, await call);
         Assert.Single(_runs);
-        Assert.Contains("will not be retried on this machine", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("will not be retried on this machine", Assert.Single(_reported), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -122,7 +125,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
         _cluster.CrashAll();
         end.SetResult(Succeeded);
         await _cluster.AdvanceAsync(2 * Minute);
-        Assert.Contains(_told, line => line.Contains("has not recorded the run's result yet", StringComparison.Ordinal));
+        Assert.Contains(_reported, line => line.Contains("has not recorded the run's result yet", StringComparison.Ordinal));
         _cluster.Restart();
         await _cluster.AdvanceAsync(Minute);
 
@@ -136,7 +139,8 @@ public sealed class CrontabRunTests : IAsyncLifetime
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         await (await machine.Locks.AcquireAsync("other")).ReleaseAsync();
-        // A request to the last remaining server neither completes nor fails permanently.
+        // Crash two of the three servers. A request to the remaining server then neither completes nor fails
+        // permanently.
         _cluster.Crash(2);
         _cluster.Crash(3);
         Task<int> call = CallAsync(machine, "@daily");
@@ -149,14 +153,14 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_machine_with_an_outdated_schedule_is_rejected_and_can_restore_that_schedule()
+    public async Task A_machine_with_an_outdated_schedule_is_rejected_unless_it_passes_the_restore_option()
     {
         CoordinatorClient machine = _cluster.CreateClient("one");
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *"));
         Assert.Equal(0, await CallAsync(machine, "0 3 * * *"));
-        CoordinatorException refused = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
-        Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", refused.Message, StringComparison.Ordinal);
-        Assert.Contains("--restore", refused.Message, StringComparison.Ordinal);
+        CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => CallAsync(machine, "0 2 * * *"));
+        Assert.Contains("from \"0 2 * * *\" to \"0 3 * * *\"", rejected.Message, StringComparison.Ordinal);
+        Assert.Contains("--restore", rejected.Message, StringComparison.Ordinal);
         Assert.Equal(0, await CallAsync(machine, "0 2 * * *", options: new CrontabOptions(Restore: true)));
         Assert.Equal("0 2 * * *", (await machine.Jobs.GetAsync(Job))!.Schedule);
     }
@@ -169,15 +173,15 @@ public sealed class CrontabRunTests : IAsyncLifetime
         await machine.Jobs.PauseAsync(Job);
         await _cluster.SkipAsync(TimeSpan.FromHours(1));
         Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions()));
-        Assert.Empty(_told);
+        Assert.Empty(_reported);
         Assert.Equal(0, await CallAsync(machine, "@hourly"));
-        Assert.Contains("paused", Assert.Single(_told), StringComparison.Ordinal);
+        Assert.Contains("paused", Assert.Single(_reported), StringComparison.Ordinal);
         Assert.Equal(0, await CallAsync(machine, "@hourly", options: new CrontabOptions(Now: true)));
         Assert.Equal(2, _runs.Count);
     }
 
     [Fact]
-    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_command_leaves_the_run_to_others()
+    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_program_leaves_the_run_to_another_machine()
     {
         CoordinatorClient machine = _cluster.CreateClient("one"), old = _cluster.CreateClient("old");
         LockHandle held = await old.Locks.AcquireAsync(Job);
@@ -199,7 +203,8 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     private Task<int> CallAsync(
-        CoordinatorClient machine, string schedule, TimeSpan ahead = default, CrontabOptions? options = null, CancellationToken signal = default) => new CrontabRun(
+        CoordinatorClient machine, string schedule,
+        TimeSpan ahead = default, CrontabOptions? options = null, CancellationToken signal = default) => new CrontabRun(
         machine, Job, JobSchedule.Parse(schedule, "UTC", Job), options ?? new CrontabOptions(IsVerbose: true), _cluster.TimeOf(machine, ahead),
         (run, failures) =>
         {
@@ -210,6 +215,6 @@ public sealed class CrontabRunTests : IAsyncLifetime
         line =>
         {
             lock (_lock)
-                _told.Add(line);
+                _reported.Add(line);
         }).RunAsync(signal);
 }

@@ -12,7 +12,10 @@ namespace Coordinator.Tests.Control;
 /// <summary>Tests that coordctl holds the lock until every process that it signaled to stop has exited.</summary>
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    /// <summary>The platforms to test: Linux, and the macOS code path as far as it can run on Linux.</summary>
+    /// <summary>
+    /// Whether to simulate macOS. The tests run on Linux, once with the Linux code path and once with the parts of the
+    /// macOS code path that work there.
+    /// </summary>
     public static TheoryData<bool> Systems { get; } = [false, true];
 
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -20,8 +23,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     /// <summary>
-    /// Creates the coordctl runner. On macOS, coordctl identifies a command's processes by their process group, so it
-    /// must not share a group with the tests.
+    /// Creates the coordctl runner. On macOS, coordctl identifies the processes of a command by their process group, so
+    /// coordctl must run in a different process group than the tests.
     /// </summary>
     private ControlProgram Program(bool isMac)
     {
@@ -39,7 +42,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// </summary>
     [Theory]
     [MemberData(nameof(Systems))]
-    public async Task The_lock_is_held_until_a_slow_child_exits_even_after_the_command_ends_and_signals_repeat(bool isMac)
+    public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
     {
         string started = Path.Combine(_folder, "started");
         using Process holder = Program(isMac).Start(
@@ -48,15 +51,15 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
         using (Process kill = Process.Start("kill", ["-TERM", ids[0], $"{holder.Id}"]))
             await kill.WaitForExitAsync();
-        Task<string?> told = holder.StandardError.ReadLineAsync();
-        while (!told.IsCompleted)
+        Task<string?> reported = holder.StandardError.ReadLineAsync();
+        while (!reported.IsCompleted)
         {
             await Task.Delay(100);
             UnixSignals.Send(holder.Id, UnixSignal.Terminate);
         }
 
         Assert.False(Directory.Exists($"/proc/{ids[0]}"));
-        Assert.EndsWith($"before releasing: {ids[1]}.", await told, StringComparison.Ordinal);
+        Assert.EndsWith($"before releasing the lock: {ids[1]}.", await reported, StringComparison.Ordinal);
         Assert.Single((await group.Client.Locks.DescribeAsync("signals/a"))!.Holders);
 
         UnixSignals.Send(int.Parse(ids[1], CultureInfo.InvariantCulture), UnixSignal.Kill);
@@ -101,7 +104,8 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     public async Task A_process_started_before_coordctl_is_neither_signaled_nor_awaited(bool isMac)
     {
         string started = Path.Combine(_folder, "beside");
-        string[] command = [.. Program(isMac).Launcher.Except(["setsid"]), ControlProgram.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
+        string[] command = [.. Program(isMac).Launcher.Except(["setsid"]),
+            ControlProgram.File, "lock", "signals/c", "--", "sh", "-c", "echo > \"$0\"; exec sleep 300", started];
         ProcessStartInfo start = new("setsid", ["sh", "-c", "sleep 300 & echo $!; exec \"$0\" \"$@\"", .. command]) { RedirectStandardOutput = true };
         start.Environment["COORDINATOR_ENDPOINTS"] = group.Address;
         using Process holder = Process.Start(start)!;
@@ -147,11 +151,11 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// </returns>
     private async Task<bool> StopLateAsync(string name)
     {
-        string job = $"signals/{name}", told = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
+        string job = $"signals/{name}", reported = Path.Combine(_folder, name), end = Path.Combine(_folder, "end");
         using Process machine = Program(isMac: false).Start(
             "job", "run", job, "--schedule", "@daily", "--time-limit", "1s", "--retries", "3", "--", "sh", "-c",
-            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", told, end);
-        while (!File.Exists(told))
+            "trap 'echo >> \"$0\"' TERM; until [ -e \"$1\" ]; do sleep 0.05; done; exit 3", reported, end);
+        while (!File.Exists(reported))
         {
             if (machine.HasExited || await group.Client.Jobs.GetAsync(job) is { Runs.Count: > 0 })
             {
@@ -161,7 +165,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
             await Task.Delay(10);
         }
         UnixSignals.Send(machine.Id, UnixSignal.Terminate);
-        while ((await File.ReadAllLinesAsync(told)).Length < 2)
+        while ((await File.ReadAllLinesAsync(reported)).Length < 2)
             await Task.Delay(10);
         await File.WriteAllTextAsync(end, "");
         await machine.WaitForExitAsync();

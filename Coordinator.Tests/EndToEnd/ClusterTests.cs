@@ -15,7 +15,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelper output)
     : ServingSilosScenario(output), IClassFixture<RunningCluster>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     protected override string LossesVariable => "COORDINATOR_CLUSTER_KILLS";
 
@@ -34,11 +34,11 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
         Task<LockHandle> last = third.Locks.AcquireAsync("shared/between/silos", Timeout.InfiniteTimeSpan);
         Assert.Null(await third.Locks.TryAcquireAsync("shared/between/silos", TimeSpan.FromMilliseconds(300)));
         await held.DisposeAsync();
-        Task<LockHandle> next = await Task.WhenAny(waiting, last).WaitAsync(Patience);
+        Task<LockHandle> next = await Task.WhenAny(waiting, last).WaitAsync(WaitTimeout);
         LockHandle granted = await next;
         Assert.True(granted.FencingToken > held.FencingToken);
         await granted.DisposeAsync();
-        await using LockHandle afterwards = await (next == waiting ? last : waiting).WaitAsync(Patience);
+        await using LockHandle afterwards = await (next == waiting ? last : waiting).WaitAsync(WaitTimeout);
         Assert.True(afterwards.FencingToken > granted.FencingToken);
     }
 
@@ -47,7 +47,8 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
     public async Task A_leader_that_shuts_down_gracefully_transfers_leadership_first()
     {
         long terms = 0;
-        // If the machine stalls for a second, the other servers hold an extra election, so retry.
+        // Retry, because a one-second stall of the machine causes an extra election, which raises the term by more than
+        // one.
         for (int run = 0; run < 3 && terms != 1; run++)
         {
             int leader = await cluster.LeaderAsync();

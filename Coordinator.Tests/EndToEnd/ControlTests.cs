@@ -38,7 +38,8 @@ public sealed class ControlTests : IDisposable
         string listed = (await Program.RunAsync("config", "ls", "app/", "--json")).Output;
         Assert.Equal(2, JsonDocument.Parse(listed).RootElement.GetProperty("version").GetInt64());
 
-        Assert.Equal(7, (await Program.RunAsync("lock", "a", "--", "sh", "-c", "test $COORDINATOR_NAME = a -a $COORDINATOR_FENCING_TOKEN -gt 0 &&\nexit 7")).Code);
+        Assert.Equal(
+            7, (await Program.RunAsync("lock", "a", "--", "sh", "-c", "test $COORDINATOR_NAME = a -a $COORDINATOR_FENCING_TOKEN -gt 0 &&\nexit 7")).Code);
         const string HasFloor = "test $COORDINATOR_FENCING_FLOOR -gt 0 -a $COORDINATOR_FENCING_FLOOR -le $COORDINATOR_FENCING_TOKEN";
         Assert.Equal(0, (await Program.RunAsync("lock", "a", "--limit", "3", "--", "sh", "-c", HasFloor)).Code);
         // The command must not inherit an ignored SIGPIPE, so a broken pipe ends it as usual.
@@ -52,7 +53,7 @@ public sealed class ControlTests : IDisposable
         Assert.Equal(124, (await Program.RunAsync("lock", "b", "--wait", "0", "--", "true")).Code);
         while (!IsAsleep())
             await Task.Delay(10);
-        // The command and its children receive the signal, and coordctl exits after them.
+        // coordctl forwards the signal to the command and its child processes, and exits after they do.
         UnixSignals.Send(holder.Id, UnixSignal.Terminate);
         await holder.WaitForExitAsync();
         Assert.Equal(128 + (int)UnixSignal.Terminate, holder.ExitCode);
@@ -80,7 +81,8 @@ public sealed class ControlTests : IDisposable
             holder.Dispose();
         }
 
-        // Tokens only increase, so a command that wrote after its successor started would break the order.
+        // Fencing tokens only increase. If a command wrote to the log after the next lock holder started, the tokens
+        // would be out of order.
         long[] tokens = [.. Lines(log).Select(line => long.Parse(line.Split(' ')[0], CultureInfo.InvariantCulture))];
         Assert.Equal(tokens.Order(), tokens);
         Assert.Equal(Commands, tokens.Distinct().Count());

@@ -3,11 +3,11 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// One curl command from docs/reference/http.md and the response shown below it. The words and structure of the actual response
-/// must match the page. Numbers can differ, and "…" matches anything. A command that ends with "&amp;" has no response
-/// on the page.
+/// One curl command from docs/reference/http.md and the response that the page shows below it. The words and structure
+/// of the actual response must match the page. Numbers can differ, and "…" matches anything. A command that ends with
+/// "&amp;" runs in the background and has no response on the page.
 /// </summary>
-internal sealed partial record HttpPageExample(string Command, string Answer)
+internal sealed partial record HttpPageExample(string Command, string Response)
 {
     public string Method => MethodOption().Match(Command) is { Success: true } method ? method.Groups[1].Value : "GET";
 
@@ -23,8 +23,8 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [
         .. ShellBlock().Matches(page).SelectMany(block => NextExample().Split(block.Groups[1].Value))
             .Where(example => example.StartsWith("curl ", StringComparison.Ordinal))
-            .Select(example => example.TrimEnd().Split('\n', 2) is [var command, var answer]
-                ? new HttpPageExample(command, answer)
+            .Select(example => example.TrimEnd().Split('\n', 2) is [var command, var response]
+                ? new HttpPageExample(command, response)
                 : example.TrimEnd().EndsWith(" &", StringComparison.Ordinal)
                 ? new HttpPageExample(example.TrimEnd(), "")
                 : throw new FormatException($"docs/reference/http.md shows no response for this example: {example}")),
@@ -39,15 +39,16 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
         + Life().Replace(Id().Replace(Command, id => numbers.GetValueOrDefault(id.Value, id.Value)), "600");
 
     /// <summary>
-    /// Returns whether <paramref name="answer"/> matches the page, and records the ids that it contains.
+    /// Returns whether the actual response matches the response on the page. Also records in <paramref name="numbers"/>
+    /// which actual id corresponds to each id on the page.
     /// </summary>
-    public bool Fits(string answer, Dictionary<string, string> numbers)
+    public bool Fits(string response, Dictionary<string, string> numbers)
     {
-        string pattern = Regex.Escape(Answer).Replace("…", "[\\s\\S]*", StringComparison.Ordinal);
-        Match match = Regex.Match(answer, $"^{Number().Replace(pattern, "([0-9.]+)")}$");
+        string pattern = Regex.Escape(Response).Replace("…", "[\\s\\S]*", StringComparison.Ordinal);
+        Match match = Regex.Match(response, $"^{Number().Replace(pattern, "([0-9.]+)")}$");
         if (!match.Success)
             return false;
-        string[] ofThePage = [.. Number().Matches(Regex.Escape(Answer)).Select(number => number.Value)];
+        string[] ofThePage = [.. Number().Matches(Regex.Escape(Response)).Select(number => number.Value)];
         for (int i = 0; i < ofThePage.Length; i++)
         {
             if (Id().IsMatch(ofThePage[i]))
@@ -60,7 +61,8 @@ internal sealed partial record HttpPageExample(string Command, string Answer)
     [GeneratedRegex("(?<=\"ttlSeconds\":)[0-9]+")]
     private static partial Regex Life();
 
-    // A response can contain empty lines, because each event ends with one.
+    // Matches the empty line before the next curl command. Other empty lines belong to a response, because each
+    // server-sent event ends with an empty line.
     [GeneratedRegex("\n\n(?=curl )")]
     private static partial Regex NextExample();
 

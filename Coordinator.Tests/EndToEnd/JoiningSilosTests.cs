@@ -16,7 +16,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed partial class JoiningSilosTests : IAsyncLifetime
 {
     private const int Workers = 4;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly List<SiloHome> _homes = [];
     private readonly List<SiloProcess> _silos = [];
@@ -34,7 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task No_request_fails_while_one_server_grows_to_three_and_shrinks_to_a_different_one() => WhileAllLiveAsync(async () =>
+    public Task No_request_fails_while_two_servers_join_the_first_and_then_all_but_the_last_one_stop() => WhileAllLiveAsync(async () =>
     {
         SiloHome home = NewHome(), third = NewHome();
         SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
@@ -42,8 +42,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await using CoordinatorClient client = new(new CoordinatorClientOptions
         {
             Endpoints = [.. new[] { home, third }.Select(one => one.Address.ToString())],
-            SessionTtl = Patience,
-            RequestTimeout = Patience,
+            SessionTtl = WaitTimeout,
+            RequestTimeout = WaitTimeout,
         });
         using CancellationTokenSource ending = new();
         Task<int>[] load = [.. Enumerable.Range(0, Workers).Select(worker => LoadAsync(client, worker, ending.Token))];
@@ -69,7 +69,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
             async () => (await SilosOfPeersAsync(third)) is [var one, var two, var last] && one == two && two == last && one is not null,
             "the last server has all peers");
         await ending.CancelAsync();
-        Assert.All(await Task.WhenAll(load).WaitAsync(Patience), writes => Assert.True(writes > 0));
+        Assert.All(await Task.WhenAll(load).WaitAsync(WaitTimeout), writes => Assert.True(writes > 0));
         await c.StopAsync();
         Assert.Null(home.FindPostmaster());
     });
@@ -87,7 +87,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await Task.WhenAll(first.KillAsync(), b.KillAsync(), c.KillAsync());
         SiloProcess alone = Start(home, new SiloStart());
         await alone.ReadyAsync();
-        // Without this detection, Orleans would probe the dead silos for a minute.
+        // The server must detect that the killed processes have exited. Otherwise, Orleans would probe the dead silos
+        // for a minute.
         Assert.Equal(3, alone.Output.Split("has exited. It is now marked as dead").Length - 1);
         await alone.StopAsync();
     });
@@ -102,7 +103,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         await first.ReadyAsync();
         using Postmaster postgres = home.FindPostmaster()!;
 
-        // Isolate the second server first like another service, and then like another container.
+        // Run the second server in its own Linux namespaces, first like a sandboxed service and then like a container.
         foreach (string[] apart in (string[][])[["--mount"], ["--mount", "--pid", "--ipc", "--fork", "--kill-child", "--mount-proc"]])
         {
             SiloStart start = new()
@@ -172,7 +173,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
         int writes = 0;
         while (!ending.IsCancellationRequested)
         {
-            await using (LockHandle held = await client.Locks.AcquireAsync($"load/{worker % 2}", Patience, CancellationToken.None))
+            await using (LockHandle held = await client.Locks.AcquireAsync($"load/{worker % 2}", WaitTimeout, CancellationToken.None))
                 await client.Configuration.PutAsync($"load/{worker}", $"{++writes}", cancellationToken: CancellationToken.None);
             Assert.Equal($"{writes}", (await client.Configuration.GetAsync($"load/{worker}", cancellationToken: CancellationToken.None))!.GetString());
         }

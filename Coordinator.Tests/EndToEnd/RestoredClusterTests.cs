@@ -13,7 +13,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class RestoredClusterTests : IDisposable
 {
     private const int Groups = 2;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly string[] Spaces = [.. Enumerable.Range(0, Groups).Select(group => GroupNames.In(group, Groups))];
 
     private readonly SiloHome _files = new();
@@ -31,14 +31,15 @@ public sealed class RestoredClusterTests : IDisposable
         var cluster = new RunningCluster { Args = silo => Restoring(silo == 2 ? Early : Late) };
         try
         {
-            // The last server has different files, so no server bootstraps the cluster.
+            // Server c is given different snapshot files than servers a and b, so no server bootstraps the cluster.
             foreach (int silo in RunningCluster.All)
                 cluster.Start(silo);
             await cluster.Silo(0).WroteAsync("Server c is set to restore group 0 from the file");
             await cluster.Silo(2).WroteAsync("Server a is set to restore group 0 from the file");
             await cluster.Silo(2).StopAsync();
 
-            // Kill the second server while it stores its peers. The other servers have stored theirs by then.
+            // Kill server b while it writes its restored peers to its database. A table lock delays that write until
+            // the other servers have written theirs.
             cluster.Args = _ => Restoring(Late);
             await using (NpgsqlConnection connection = await cluster.Home(1).ConnectAsync())
             {
@@ -55,8 +56,8 @@ public sealed class RestoredClusterTests : IDisposable
             }
             await cluster.Start(1).ReadyAsync();
 
-            // The grace period leaves time for this check.
-            await RefusedAsync(cluster, silo: 2);
+            // This check uses the time in which the restored cluster grants no locks yet.
+            await RejectedAsync(cluster, silo: 2);
             foreach (int silo in RunningCluster.All)
                 await CheckAsync(cluster.Urls[silo], known);
         }
@@ -70,7 +71,7 @@ public sealed class RestoredClusterTests : IDisposable
         [$"--Coordinator:Groups={Groups}", "--restore", folder, "--hold-back", "20s"];
 
     /// <summary>Asserts that a server of the restored cluster rejects a second restore.</summary>
-    private static async Task RefusedAsync(RunningCluster cluster, int silo)
+    private static async Task RejectedAsync(RunningCluster cluster, int silo)
     {
         await cluster.Silo(silo).StopAsync();
         SiloProcess again = cluster.Start(silo);
@@ -92,7 +93,7 @@ public sealed class RestoredClusterTests : IDisposable
             foreach (string space in Spaces)
             {
                 ConfigRevision put = await client.Configuration.PutAsync(space + "/colour", $"blue {space}");
-                LockHandle held = await client.Locks.AcquireAsync(space + "/lock", Patience);
+                LockHandle held = await client.Locks.AcquireAsync(space + "/lock", WaitTimeout);
                 known.Add(new Known(space, put.Revision, held.FencingToken));
             }
             await SaveAsync(cluster, Late);
@@ -114,19 +115,19 @@ public sealed class RestoredClusterTests : IDisposable
         {
             Assert.Equal($"blue {one.Space}", (await client.Configuration.GetAsync(one.Space + "/colour"))?.GetString());
             Assert.True((await client.Configuration.PutAsync(one.Space + "/after", "x")).Revision > one.Revision);
-            await using LockHandle held = await client.Locks.AcquireAsync(one.Space + "/lock", Patience);
+            await using LockHandle held = await client.Locks.AcquireAsync(one.Space + "/lock", WaitTimeout);
             Assert.True(held.FencingToken > one.Token);
         }
     }
 
-    /// <summary>Creates a client whose session TTL is shorter than the grace period.</summary>
+    /// <summary>Creates a client whose session TTL is shorter than the grace period after the restore.</summary>
     private static CoordinatorClient Client(params string[] urls) => new(new CoordinatorClientOptions
     {
         Endpoints = urls,
         SessionTtl = TimeSpan.FromSeconds(8),
-        RequestTimeout = Patience,
+        RequestTimeout = WaitTimeout,
     });
 
-    /// <summary>The revision and token that a group issued before it was saved.</summary>
+    /// <summary>The revision and fencing token that a group issued before its snapshot was saved.</summary>
     private sealed record Known(string Space, long Revision, long Token);
 }

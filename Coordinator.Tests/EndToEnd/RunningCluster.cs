@@ -8,13 +8,14 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// A cluster of real server processes, initially three. In the cluster host, each server has its own private
-/// PostgreSQL. In the Orleans host, the servers share four: one for each peer and one for the silos themselves.
+/// A cluster of real server processes, initially three. With the cluster host, each server has its own private
+/// PostgreSQL instance. With the Orleans host, the servers share four PostgreSQL instances: one for each peer and one
+/// for the Orleans membership.
 /// </summary>
 public sealed class RunningCluster : IAsyncLifetime
 {
     private const int Count = 3;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
     private static readonly HttpClient Http = new();
 
     private readonly List<SiloHome> _homes = [.. Enumerable.Range(0, Count).Select(_ => new SiloHome())];
@@ -22,8 +23,8 @@ public sealed class RunningCluster : IAsyncLifetime
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
     /// <summary>
-    /// Returns the address at which the first server opens its link to the second. If <see langword="null"/>, servers
-    /// connect directly to the listen address.
+    /// A function that takes the indexes of two servers and returns the address at which the first connects to the
+    /// second. If <see langword="null"/>, servers connect directly to each other's listen address.
     /// </summary>
     internal Func<int, int, Uri>? LinkOf { get; init; }
 
@@ -126,7 +127,10 @@ public sealed class RunningCluster : IAsyncLifetime
             await Silo(silo).ReadyAsync();
     }
 
-    /// <summary>Waits until every server reports the given voters and fault tolerance.</summary>
+    /// <summary>
+    /// Waits until every server reports the given number of voters, the given number of tolerated failures and the
+    /// given servers as hosts of the peers.
+    /// </summary>
     internal async Task AwaitVotersAsync(int voters, int tolerated, params string[] silos)
     {
         foreach (int silo in Everyone)
@@ -141,7 +145,8 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Starts another process that claims to be <paramref name="silo"/>, with its own home and an empty database.
+    /// Starts a second process with the same server id as server <paramref name="silo"/>. The process has its own
+    /// folder and an empty database.
     /// </summary>
     internal async Task<SiloProcess> StartAsAsync(int silo, SiloHome home, string secret)
     {
@@ -163,8 +168,8 @@ public sealed class RunningCluster : IAsyncLifetime
     internal CoordinatorClient Client(params int[] silos) => new(new CoordinatorClientOptions
     {
         Endpoints = [.. (silos.Length == 0 ? All : silos).Select(silo => Urls[silo])],
-        SessionTtl = Patience,
-        RequestTimeout = Patience,
+        SessionTtl = WaitTimeout,
+        RequestTimeout = WaitTimeout,
     });
 
     /// <summary>Waits until every server has a running peer that has applied everything committed so far.</summary>
@@ -188,7 +193,7 @@ public sealed class RunningCluster : IAsyncLifetime
     {
         int leader = -1;
         await UntilAsync(
-            async () => (leader = await TryLeaderAsync(asked)) >= 0, "somebody leads");
+            async () => (leader = await TryLeaderAsync(asked)) >= 0, "a leader is elected");
         return leader;
     }
 
@@ -206,7 +211,7 @@ public sealed class RunningCluster : IAsyncLifetime
         long startedAt = Stopwatch.GetTimestamp();
         while (!await holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(startedAt) < Patience, $"Timed out waiting for this condition: {what}.");
+            Assert.True(Stopwatch.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting for this condition: {what}.");
             await Task.Delay(20);
         }
     }

@@ -36,7 +36,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
-    public async Task The_service_manager_receives_status_notifications_and_the_collector_metrics_traces_and_logs()
+    public async Task The_server_notifies_the_service_manager_and_sends_metrics_traces_and_logs_to_the_collector()
     {
         using SiloHome home = new();
         string path = Path.Combine(home.Folder, "notify");
@@ -56,8 +56,8 @@ public sealed class ServiceTests
                 ["OTEL_SERVICE_NAME"] = "locks-of-the-test",
             },
         };
-        // Pending telemetry is flushed at shutdown within two seconds, which is occasionally too short on a busy
-        // machine.
+        // Retry if telemetry is missing. The server has two seconds to flush it at shutdown, which is occasionally too
+        // short on a busy machine.
         for (int run = 0; run < 3 && received.Count < 3; run++)
         {
             await using SiloProcess silo = SiloProcess.Start(home, start);
@@ -74,7 +74,7 @@ public sealed class ServiceTests
         Assert.Contains("coordinator.peer.leader", received["/v1/metrics"], StringComparison.Ordinal);
         Assert.Contains("GET /v1/config/{name}", received["/v1/traces"], StringComparison.Ordinal);
         Assert.DoesNotContain("/health/", received["/v1/traces"], StringComparison.Ordinal);
-        Assert.Contains("Data folder", received["/v1/logs"], StringComparison.Ordinal);
+        Assert.Contains("Using data folder", received["/v1/logs"], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -116,9 +116,9 @@ public sealed class ServiceTests
 
     private static async Task<string> HearAsync(Socket manager)
     {
-        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
+        using CancellationTokenSource timeout = new(TimeSpan.FromSeconds(60));
         byte[] message = new byte[100];
-        return Encoding.UTF8.GetString(message, 0, await manager.ReceiveAsync(message, patience.Token));
+        return Encoding.UTF8.GetString(message, 0, await manager.ReceiveAsync(message, timeout.Token));
     }
 
     private static HttpListener Listen(out string address)

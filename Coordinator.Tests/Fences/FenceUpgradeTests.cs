@@ -13,7 +13,7 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
     private const string Version = "SELECT coalesce(obj_description('coordinator.assert_fence'::regproc), 'version 1')";
 
     [Fact]
-    public async Task An_upgrade_keeps_the_recorded_floors_and_the_execute_permissions()
+    public async Task Upgrading_the_fence_function_keeps_the_recorded_tokens_and_the_execute_permissions()
     {
         await InstallVersion1Async();
         await ExecuteAsync("CREATE ROLE fence_caller; GRANT EXECUTE ON FUNCTION coordinator.assert_fence TO fence_caller, PUBLIC");
@@ -25,9 +25,9 @@ public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
             await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => Source.InstallFencesAsync()));
 
             Assert.EndsWith("version 2.", await QueryAsync<string>(Version), StringComparison.Ordinal);
-            PostgresException refused =
+            PostgresException rejected =
                 await Assert.ThrowsAsync<PostgresException>(() => ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 33, 33)"));
-            Assert.Equal(NpgsqlFences.RefusedSqlState, refused.SqlState);
+            Assert.Equal(NpgsqlFences.RefusedSqlState, rejected.SqlState);
             await ExecuteAsync("SELECT coordinator.assert_fence('orders/42', 34, 34)");
             Assert.Equal(
                 (true, true),

@@ -39,7 +39,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task Permit_holders_leaders_and_readers_from_the_older_cluster_can_also_write()
+    public async Task Semaphore_election_and_read_lock_holders_from_the_older_cluster_can_also_write()
     {
         CoordinatorClient older = _older.CreateClient();
         CoordinatorClient newer = _newer.CreateClient();
@@ -80,10 +80,10 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         await using NpgsqlConnection connection = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
 
-        FenceRefusedException refused =
+        FenceRefusedException rejected =
             await Assert.ThrowsAsync<FenceRefusedException>(() => connection.AssertFenceAsync(older, transaction));
 
-        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(refused.InnerException).SqlState);
+        Assert.Equal(NpgsqlFences.RefusedSqlState, Assert.IsType<PostgresException>(rejected.InnerException).SqlState);
         Assert.Equal(
             PostgresErrorCodes.InFailedSqlTransaction, (await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(connection, "late"))).SqlState);
     }
@@ -96,16 +96,20 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
         await ShipAsync(newer, "newer");
         _older.CrashAll();
         Task asking = ShipAsync(older, "older");
-        await UntilAsync("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND state_change < clock_timestamp() - interval '0.2 s'", 1);
+        await UntilAsync(
+            "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND state_change < clock_timestamp() - interval '0.2 s'", 1);
 
-        await ShipAsync(newer, "newer again").WaitAsync(Patience);
+        await ShipAsync(newer, "newer again").WaitAsync(WaitTimeout);
 
         await _older.AdvanceAsync(TimeSpan.FromSeconds(30));
-        await Assert.ThrowsAsync<FenceRefusedException>(() => asking.WaitAsync(Patience));
+        await Assert.ThrowsAsync<FenceRefusedException>(() => asking.WaitAsync(WaitTimeout));
         Assert.Equal("newer again", await StateAsync());
     }
 
-    /// <summary>Covers a database whose fences have not been upgraded by a user with the required permission.</summary>
+    /// <summary>
+    /// Covers a database that still has version 1 of the fence function, because no user with the required permission
+    /// has upgraded it.
+    /// </summary>
     [Fact]
     public async Task Holders_from_both_clusters_can_write_with_the_fence_function_of_an_earlier_release()
     {

@@ -3,15 +3,15 @@ using Coordinator.Server.Http;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// Runs a number of seeded cases on several concurrent clients. Each case depends only on the seed and its own number,
-/// so it can be replayed without the preceding cases.
+/// Runs seeded fuzz cases on several concurrent clients. Each case depends only on the seed and its own number, so it
+/// can be replayed without the preceding cases.
 /// </summary>
 internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes, int seed)
 {
     private const int HttpLanes = 10;
     private const int WireLanes = 24;
-    private const int FindingsMax = 5;
-    private const int ShownCharactersMax = 2000;
+    private const int MaxFindings = 5;
+    private const int MaxShownCharacters = 2000;
     private const int SessionsAge = 5000;
 
     private readonly List<string> _findings = [];
@@ -20,7 +20,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
 
     public FuzzCounts Counts { get; } = new();
 
-    /// <summary>The findings, each with the command that replays it.</summary>
+    /// <summary>The failures that the fuzzer found, each with the command that replays it.</summary>
     public IReadOnlyList<string> Findings => _findings;
 
     public async Task RunAsync(int first, int count)
@@ -35,7 +35,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
         ]);
     }
 
-    /// <summary>Replays a single HTTP or wire case.</summary>
+    /// <summary>Replays a single fuzz case over HTTP or over the WebSocket protocol.</summary>
     public async Task ReplayAsync(int number, bool wire)
     {
         await target.RenewSessionsAsync();
@@ -48,7 +48,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
     {
         HttpLane http = new(target);
         WireLane frames = new(target);
-        for (int number; (number = Interlocked.Increment(ref _number)) < _end && _findings.Count < FindingsMax;)
+        for (int number; (number = Interlocked.Increment(ref _number)) < _end && _findings.Count < MaxFindings;)
         {
             if (number % SessionsAge == 0)
                 await target.RenewSessionsAsync();
@@ -80,7 +80,7 @@ internal sealed class FuzzRun(FuzzTarget target, IReadOnlyList<HttpRoute> routes
                 _findings.Add(
                     $"case {number} of seed {seed}: {(e is FuzzFinding ? e.Message : e.ToString())}\n"
                     + $"replay: COORDINATOR_FUZZ_SEED={seed} COORDINATOR_FUZZ_CASE={(wire ? "wire" : "http")}:{number} scripts/fuzz\n"
-                    + shown[..Math.Min(shown.Length, ShownCharactersMax)]);
+                    + shown[..Math.Min(shown.Length, MaxShownCharacters)]);
             }
 
             return false;

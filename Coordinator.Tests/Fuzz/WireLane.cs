@@ -6,21 +6,21 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Fuzz;
 
 /// <summary>
-/// A client that sends cases one at a time to /v1/connect. Every request frame must get a response, or the connection
-/// must end with a failure that has an error code.
+/// A client that sends fuzz cases one at a time to the WebSocket endpoint /v1/connect. Every request frame must get a
+/// response, or the connection must end with a failure that has an error code.
 /// </summary>
 internal sealed class WireLane(FuzzTarget target) : IDisposable
 {
-    // The marker id is far from any generated id. The marker request is sent last, so its response proves that the
-    // server read everything before it.
+    // The base of the correlation id of the marker request, which is sent after each fuzz case. Its response proves
+    // that the server has read the whole case. The id is far from any generated id.
     private const long MarkerBase = 1L << 61;
     private static readonly Query MarkerQuery = new() { Serializable = true, GetConfig = new GetConfig { Key = "marker" } };
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan BrokenPatience = TimeSpan.FromMilliseconds(200);
-    private static readonly ErrorCode[] Refusals = [ErrorCode.InvalidRequest, ErrorCode.RequestTooLarge];
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan BrokenTimeout = TimeSpan.FromMilliseconds(200);
+    private static readonly ErrorCode[] Rejections = [ErrorCode.InvalidRequest, ErrorCode.RequestTooLarge];
 
     private RawWebSocket? _socket;
-    private FrameDecoder<ServerFrame> _answers = FrameDecoder.ForClient();
+    private FrameDecoder<ServerFrame> _responses = FrameDecoder.ForClient();
     private FrameDecoder<ClientFrame> _model = FrameDecoder.ForSilo();
 
     /// <summary>The correlation ids of the next case start above this value.</summary>
@@ -37,7 +37,8 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         HashSet<long> expected = Expected(sent, out bool spares);
         if (!spares)
         {
-            // The model decoder has consumed a case that is not sent, so discard the connection.
+            // The case names the bystander's session and is not sent. The local decoder has already consumed it and no
+            // longer matches the server's decoder, so discard the connection.
             Drop();
             return;
         }
@@ -94,10 +95,13 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         });
 
     /// <summary>Reads responses until all expected ones have arrived.</summary>
-    /// <returns><see langword="false"/> if the connection ended in a permitted way.</returns>
+    /// <returns>
+    /// <see langword="true"/> if the connection is still usable, or <see langword="false"/> if it ended in a permitted
+    /// way.
+    /// </returns>
     private async Task<bool> ReadAsync(HashSet<long> expected, bool understood)
     {
-        using CancellationTokenSource deadline = new(understood ? Patience : BrokenPatience);
+        using CancellationTokenSource deadline = new(understood ? WaitTimeout : BrokenTimeout);
         long marker = MarkerBase + NextId;
         bool failed = false;
         try
@@ -107,7 +111,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
                 if (await _socket!.ReceiveAsync(deadline.Token) is not { } message)
                     return failed || !understood ? false : throw new FuzzFinding($"The connection ended without a failure: {_socket.End}");
                 List<ServerFrame> frames = [];
-                if (_answers.Decode(message, frames) is { } error)
+                if (_responses.Decode(message, frames) is { } error)
                     throw new FuzzFinding($"The server sent a message that cannot be decoded: {error.Message}");
                 foreach (ServerFrame frame in frames)
                 {
@@ -121,13 +125,14 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException) when (!understood)
         {
-            // The server is waiting for the rest of a frame, and consumed the marker as part of it.
+            // The server is still waiting for the rest of a malformed frame, and has consumed the marker request as
+            // part of that frame.
             return false;
         }
         catch (OperationCanceledException)
         {
             throw new FuzzFinding(
-                $"No response within {Patience.TotalSeconds} s for: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
+                $"No response within {WaitTimeout.TotalSeconds} s for: {string.Join(", ", expected.Take(10))}{(marker == 0 ? "" : ", the marker")}.");
         }
     }
 
@@ -135,7 +140,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     {
         if (frame.BodyCase != ServerFrame.BodyOneofCase.Failure)
             return false;
-        if (!Refusals.Contains(frame.Failure.Code) || frame.Failure.Message.Length == 0)
+        if (!Rejections.Contains(frame.Failure.Code) || frame.Failure.Message.Length == 0)
             throw new FuzzFinding($"A failure with the code {frame.Failure.Code}: {frame.Failure.Message}");
         return true;
     }
@@ -168,7 +173,7 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         if (_socket is not null)
             return;
         _socket = await RawWebSocket.ConnectAsync(target);
-        _answers = FrameDecoder.ForClient();
+        _responses = FrameDecoder.ForClient();
         _model = FrameDecoder.ForSilo();
         if (greet)
             await _socket.SendAsync(MessageOf(new ClientFrame { Hello = new Hello { ProtocolVersion = Limits.ProtocolVersion } }));

@@ -6,30 +6,30 @@ namespace Coordinator.Tests.Installation;
 public sealed class ServerProcessesLockTests
 {
     [Fact]
-    public async Task Server_processes_in_another_container_are_detected_until_the_last_one_exits()
+    public async Task PostgreSQL_processes_in_another_container_are_detected_until_the_last_one_exits()
     {
         if (!OperatingSystem.IsLinux())
             return;
         string folder = Directory.CreateTempSubdirectory("server-lock-").FullName;
         var processes = new ServerProcessesLock(folder);
-        // A process of an earlier server hangs, and the next server is started anyway.
+        // Simulate a hung process of an earlier PostgreSQL server that runs alongside a process of the next server.
         using Process first = Start(processes, folder, "first"), second = Start(processes, folder, "second");
         try
         {
-            using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+            using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
             while (!File.Exists(Path.Combine(folder, "first")) || !File.Exists(Path.Combine(folder, "second")))
-                await Task.Delay(10, patience.Token);
+                await Task.Delay(10, timeout.Token);
             Assert.False(processes.AreElsewhere);
 
             // Pretend that the processes run in another container.
-            await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", patience.Token);
+            await File.WriteAllTextAsync(Path.Combine(folder, "postgres.server.space"), "another", timeout.Token);
             Assert.True(processes.AreElsewhere);
             first.Kill(entireProcessTree: true);
-            await first.WaitForExitAsync(patience.Token);
+            await first.WaitForExitAsync(timeout.Token);
             Assert.True(processes.AreElsewhere);
             second.Kill(entireProcessTree: true);
             while (processes.AreElsewhere)
-                await Task.Delay(10, patience.Token);
+                await Task.Delay(10, timeout.Token);
         }
         finally
         {

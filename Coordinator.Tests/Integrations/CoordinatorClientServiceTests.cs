@@ -16,7 +16,7 @@ namespace Coordinator.Tests.Integrations;
 public sealed class CoordinatorClientServiceTests
 {
     private const string Nowhere = "http://127.0.0.1:1";
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Theory]
     [InlineData("SessionTtl", "30s")]
@@ -71,7 +71,8 @@ public sealed class CoordinatorClientServiceTests
 
         object? read = null;
         using IHost host = Build(
-            // Read and reset the value before validation, because its validity does not matter here.
+            // Capture the bound value and restore the default before validation runs, because the test value may not be
+            // valid.
             services => services.Configure<CoordinatorClientOptions>(options =>
             {
                 read = option.GetValue(options);
@@ -109,7 +110,7 @@ public sealed class CoordinatorClientServiceTests
         {
             await host.StartAsync();
             client = host.Services.GetRequiredService<CoordinatorClient>();
-            LockHandle held = await client.Locks.AcquireAsync("a", Patience);
+            LockHandle held = await client.Locks.AcquireAsync("a", WaitTimeout);
             Assert.Single(silo.Look(cluster => cluster.Held.ToArray()));
             Assert.True(held.IsHeld);
             await host.StopAsync();
@@ -149,10 +150,11 @@ public sealed class CoordinatorClientServiceTests
             [("Endpoints", silo.Address)]);
         await host.StartAsync();
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(
-            [("away-live", HealthStatus.Healthy), ("away-ready", HealthStatus.Unhealthy), ("coordinator-live", HealthStatus.Healthy), ("coordinator-ready", HealthStatus.Healthy)],
+            [("away-live", HealthStatus.Healthy), ("away-ready", HealthStatus.Unhealthy),
+                ("coordinator-live", HealthStatus.Healthy), ("coordinator-ready", HealthStatus.Healthy)],
             report.Entries.Select(entry => (entry.Key, entry.Value.Status)).Order());
         Assert.Equal([CoordinatorHealthChecksBuilderExtensions.ReadyTag], report.Entries["away-ready"].Tags);
         Assert.Equal([CoordinatorHealthChecksBuilderExtensions.LiveTag], report.Entries["away-live"].Tags);
@@ -163,20 +165,20 @@ public sealed class CoordinatorClientServiceTests
     public async Task A_PermissionDenied_response_counts_as_healthy()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        silo.Intercept = (frame, answers) => frame.Query is not null && answers.TryWrite(new ServerFrame
+        silo.Intercept = (frame, responses) => frame.Query is not null && responses.TryWrite(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
             Query = new QueryAnswer { Error = ErrorCode.PermissionDenied },
         });
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address)]);
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Healthy, report.Status);
     }
 
     [Fact]
-    public async Task An_application_at_its_open_request_limit_with_lock_waits_is_still_ready()
+    public async Task An_application_is_still_ready_when_lock_waits_fill_its_open_request_limit()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator(), [("Endpoints", silo.Address), ("OpenRequestsMax", "1")]);
@@ -185,7 +187,7 @@ public sealed class CoordinatorClientServiceTests
         using CancellationTokenSource waits = new();
         Task waiting = client.Locks.AcquireAsync("orders/42", cancellationToken: waits.Token);
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Healthy, report.Status);
         await waits.CancelAsync();
@@ -198,7 +200,7 @@ public sealed class CoordinatorClientServiceTests
         using IHost host = Build(services => services.AddHealthChecks().AddCoordinator());
         await host.Services.GetRequiredService<CoordinatorClient>().DisposeAsync();
 
-        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(Patience);
+        HealthReport report = await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync().WaitAsync(WaitTimeout);
 
         Assert.Equal(HealthStatus.Unhealthy, report.Entries["coordinator-live"].Status);
     }

@@ -25,7 +25,7 @@ namespace Coordinator.Tests.Integrations;
 /// </summary>
 public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
-    private static readonly TimeSpan Patience = ServedGroup.Patience;
+    private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
     private static readonly TimeSpan Short = TimeSpan.FromMilliseconds(500);
 
     private readonly RecordedLog _log = new();
@@ -76,7 +76,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
 
         using Built configuration = Build("order/");
 
-        Assert.Equal(("CHF", "XL", null, "fourth"), (configuration["Shop:Currency"], configuration["Shop:Sizes:0"], configuration["Shop:Sizes:1"], configuration["Shop:Name"]));
+        Assert.Equal(("CHF", "XL", null, "fourth"),
+            (configuration["Shop:Currency"], configuration["Shop:Sizes:0"], configuration["Shop:Sizes:1"], configuration["Shop:Name"]));
         await configuration.ChangeAsync(() => Stored.DeleteAsync("order/shop:NAME"));
         Assert.Equal("third", configuration["Shop:Name"]);
         await configuration.ChangeAsync(() => Stored.DeleteAsync("order/Shop/Currency"));
@@ -94,10 +95,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             () => seen.Writer.TryWrite($"{configuration["a"]}{configuration["b"]}{configuration["c"]}"));
 
         await Stored.Transaction().Then(Step.Put("whole/a", "2"), Step.Delete("whole/b"), Step.Put("whole/c", "2")).ExecuteAsync();
-        Assert.Equal("22", await seen.Reader.ReadAsync().AsTask().WaitAsync(Patience));
+        Assert.Equal("22", await seen.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout));
 
         await Stored.PutAsync("whole/a", "3");
-        Assert.Equal("32", await seen.Reader.ReadAsync().AsTask().WaitAsync(Patience));
+        Assert.Equal("32", await seen.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout));
         Assert.Null(configuration["b"]);
     }
 
@@ -138,7 +139,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Startup_finds_the_last_valid_document_before_several_malformed_ones_despite_compacted_history()
+    public async Task Startup_finds_the_last_valid_JSON_value_in_the_key_history_even_after_a_compaction()
     {
         await Stored.PutAsync("slips/Greeting", "{0} item");
         await Stored.PutAsync("slips/Greeting", "{0} items");
@@ -165,26 +166,27 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task The_last_valid_document_is_found_without_a_quorum()
+    public async Task The_last_valid_JSON_value_of_a_key_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
-        await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.Patience }))
+        await using (CoordinatorClient client = new(new CoordinatorClientOptions { Endpoints = { silo.Address }, RequestTimeout = ServedGroup.WaitTimeout }))
         {
             await client.Configuration.PutAsync("alone/Other", "1");
             await client.Configuration.PutAsync("alone/Shop", """{"Max":10}""");
             await client.Configuration.PutAsync("alone/Shop", """{"Max":20""");
         }
-        silo.Intercept = (frame, answers) =>
+        silo.Intercept = (frame, responses) =>
         {
             if (frame.Query is not { } query || query is { Serializable: true, GetConfig: null })
                 return false;
-            QueryAnswer answer = new() { Error = ErrorCode.NoQuorum };
+            QueryAnswer response = new() { Error = ErrorCode.NoQuorum };
             if (query.Serializable)
             {
-                answer = silo.Look(cluster => cluster.Read(query)).Clone();
-                (answer.Entries[0].Value, answer.Entries[0].Version, answer.Entries[0].ModifyRevision) = (ByteString.CopyFromUtf8("""{"Max":10}"""), 1, 2);
+                response = silo.Look(cluster => cluster.Read(query)).Clone();
+                (response.Entries[0].Value, response.Entries[0].Version, response.Entries[0].ModifyRevision) =
+                    (ByteString.CopyFromUtf8("""{"Max":10}"""), 1, 2);
             }
-            return answers.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Query = answer });
+            return responses.TryWrite(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
         };
 
         using Built configuration = Build("alone", silo.Address, options => options.StartTimeout = TimeSpan.FromSeconds(5));
@@ -193,7 +195,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_document_can_start_with_a_comment()
+    public async Task A_JSON_value_can_start_with_a_comment()
     {
         await Stored.PutAsync("comment/Shop", "// Of the shop.\n/* and more */ { \"Max\": 10 }");
         await Stored.PutAsync("comment/Path", "//server/share");
@@ -204,7 +206,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_list_replaces_an_earlier_list_and_an_item_key_changes_only_that_item()
+    public async Task A_JSON_array_replaces_a_whole_earlier_list_but_an_indexed_key_changes_only_one_item()
     {
         await PutJsonAsync("lists/Shop", """{"Limits":{"Sizes":["S","M","L"],"Colours":["red","green"]}}""");
         await PutJsonAsync("lists/Shop/Limits", """{"Sizes":["XL"],"Colours":[]}""");
@@ -223,7 +225,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Empty(ListOf("Shop:Limits:Colours"));
         Assert.Equal(["admin"], ListOf("Roles"));
         Assert.Null(configuration["Roles:1"]);
-        // This matches the behavior of other .NET configuration sources.
+        // An indexed key overrides only that item, as it does in other .NET configuration sources.
         Assert.Equal(["a", "y"], ListOf("Hosts"));
         Assert.Empty(ListOf("Empty"));
         Assert.Equal(["kept"], ListOf("Other"));
@@ -255,12 +257,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("slow/a", "1");
         using Built configuration = Build("slow");
         using ManualResetEventSlim released = new();
-        List<string?> told = [];
+        List<string?> reported = [];
         using IDisposable watching = ChangeToken.OnChange(configuration.Root.GetReloadToken, () =>
         {
-            lock (told)
-                told.Add(configuration["a"]);
-            released.Wait(Patience);
+            lock (reported)
+                reported.Add(configuration["a"]);
+            released.Wait(WaitTimeout);
         });
 
         for (int i = 2; i <= 500; i++)
@@ -270,17 +272,17 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
 
         await UntilAsync(() =>
         {
-            lock (told)
-                return told[^1] == "500";
+            lock (reported)
+                return reported[^1] == "500";
         });
-        Assert.InRange(told.Count, 2, 10);
+        Assert.InRange(reported.Count, 2, 10);
         Assert.Contains(_log.Lines, line => line.Id == 4321);
     }
 
     [Theory]
     [InlineData("Typo", "\"typo/\"")]
     [InlineData("typo:", "\"typo/\"")]
-    public async Task An_empty_prefix_logs_a_warning_that_suggests_similar_prefixes(string prefix, string nearby)
+    public async Task A_prefix_without_keys_logs_a_warning_that_suggests_similar_prefixes(string prefix, string nearby)
     {
         await Stored.PutAsync("typo/a", "1");
 
@@ -327,12 +329,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
 
-        // The original cluster returns and is accepted, although its revisions are lower.
+        // When the original cluster returns, the provider accepts its settings again, although its revisions are lower.
         Turn(group);
         await Stored.PutAsync("moved/a", "2");
         await UntilAsync(() => running["a"] == "2");
 
-        // A cluster that has all the settings is accepted as the successor.
+        // The provider also accepts a different cluster if that cluster has all the settings.
         await other.Client.Configuration.ImportAsync("moved", [new("a", "3"), new("b", "3")]);
         Turn(other);
         await UntilAsync(() => running["a"] == "3");
@@ -347,7 +349,10 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         }
     }
 
-    /// <summary>The only key that the cluster has from the backup was modified after the restore.</summary>
+    /// <summary>
+    /// The restored cluster has only one key in common with the previous cluster, and that key was modified after the
+    /// restore.
+    /// </summary>
     [Fact]
     public async Task A_cluster_that_has_a_key_of_the_previous_cluster_is_treated_as_restored_from_it()
     {
@@ -373,8 +378,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         static async Task<FakeSilo> StartAsync(string clusterId)
         {
             FakeSilo silo = await FakeSilo.StartAsync();
-            silo.Intercept = (frame, answers) => frame.BodyCase == ClientFrame.BodyOneofCase.Hello
-                && answers.TryWrite(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "fake", ClusterId = clusterId } });
+            silo.Intercept = (frame, responses) => frame.BodyCase == ClientFrame.BodyOneofCase.Hello
+                && responses.TryWrite(new ServerFrame { Welcome = new Welcome { ProtocolVersion = 1, Groups = 1, SiloId = "fake", ClusterId = clusterId } });
             return silo;
         }
     }
@@ -406,7 +411,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await UntilAsync(() => Record.Exception(() => shop.CurrentValue) is null);
         Assert.Equal(7, shop.CurrentValue.Items);
 
-        // The entry is in the application's own log, although configuration sources are not given a logger.
+        // The provider logs to the application's logger factory, although .NET does not pass a logger to configuration
+        // sources.
         Assert.Contains(_log.Lines, line => line.Id == 4320);
     }
 
@@ -504,7 +510,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Loaded_settings_survive_an_outage_and_are_reloaded_after_a_compacted_watch()
+    public async Task Settings_survive_an_outage_and_are_reloaded_if_the_missed_revisions_were_compacted()
     {
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("compacted/a", "1");
@@ -530,7 +536,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task An_application_starts_from_its_copy_file_while_the_cluster_is_unavailable()
+    public async Task An_application_starts_from_its_local_copy_of_the_settings_while_the_cluster_is_unavailable()
     {
         string copy = Path.Combine(_folder.FullName, "settings", "copy.json");
         await Stored.PutAsync("copied/a", "1");
@@ -555,12 +561,12 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task The_copy_file_is_preferred_over_an_outdated_server_without_a_quorum()
+    public async Task The_local_copy_of_the_settings_is_preferred_over_an_outdated_server_without_a_quorum()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo ahead = await FakeSilo.StartAsync();
         await using FakeSilo behind = await FakeSilo.StartAsync();
-        behind.Intercept = (frame, answers) => frame.Query is { Serializable: false } && answers.TryWrite(new ServerFrame
+        behind.Intercept = (frame, responses) => frame.Query is { Serializable: false } && responses.TryWrite(new ServerFrame
         {
             CorrelationId = frame.CorrelationId,
             Query = new QueryAnswer { Error = ErrorCode.NoQuorum },
@@ -581,7 +587,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task One_unresponsive_server_does_not_make_the_application_start_from_its_copy_file()
+    public async Task One_unresponsive_server_does_not_make_the_application_start_from_its_local_copy_of_the_settings()
     {
         using TcpListener off = new(IPAddress.Loopback, 0);
         off.Start();
@@ -589,7 +595,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         await Stored.PutAsync("off/a", "0");
         Build("off", configure: options => options.CopyFile = copy).Dispose();
         bool isRead = false;
-        // All endpoints share three seconds, which is occasionally too short on a busy machine.
+        // Retry, because the provider has only three seconds to try all endpoints, which is occasionally too short on a
+        // busy machine.
         for (int i = 1; i <= 5 && !isRead; i++)
         {
             await Stored.PutAsync("off/a", $"{i}");
@@ -608,7 +615,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [InlineData("mine/", "theirs/", "is a copy of the settings under \"theirs/\"")]
     [InlineData("}]}", "", "is corrupt or is not a settings copy")]
     [InlineData("coordinator-settings-1", "coordinator-settings-9", "is not a settings copy in a format that this version supports")]
-    public async Task A_modified_copy_file_is_rejected_with_its_path(string written, string found, string message)
+    public async Task A_modified_local_copy_of_the_settings_is_rejected_and_the_error_names_its_path(string written, string found, string message)
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await Stored.PutAsync("mine/a", "value");
@@ -667,7 +674,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         long began = Stopwatch.GetTimestamp();
         while (!holds())
         {
-            Assert.True(Stopwatch.GetElapsedTime(began) < Patience);
+            Assert.True(Stopwatch.GetElapsedTime(began) < WaitTimeout);
             await Task.Yield();
         }
     }
@@ -685,7 +692,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
             TaskCompletionSource changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
             using IDisposable registration = root.GetReloadToken().RegisterChangeCallback(_ => changed.TrySetResult(), null);
             await change();
-            await changed.Task.WaitAsync(Patience);
+            await changed.Task.WaitAsync(WaitTimeout);
         }
 
         public void Dispose() => (root as IDisposable)?.Dispose();

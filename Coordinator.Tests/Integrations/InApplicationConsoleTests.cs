@@ -15,7 +15,8 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests the console and the HTTP API in an application's pipeline, protected by the application's authorization.
+/// Tests the web console and the HTTP API when they are mapped into an application's ASP.NET Core pipeline and
+/// protected by its authorization.
 /// </summary>
 public sealed class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
 {
@@ -63,8 +64,8 @@ public sealed class InApplicationConsoleTests(PostgresServer server) : InApplica
         request.Headers.Add("Accept", accept);
         if (user is not null)
             request.Headers.Add(UserHeader, user);
-        using HttpResponseMessage answer = await client.SendAsync(request);
-        return (answer.StatusCode, await answer.Content.ReadAsStringAsync());
+        using HttpResponseMessage response = await client.SendAsync(request);
+        return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
     private async Task<WebApplication> StartAsync(Action<WebApplication> map, Action<AuthorizationOptions>? configure = null)

@@ -8,7 +8,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests what an application logs while its instances are replaced.</summary>
+/// <summary>
+/// Tests what an application that hosts Coordinator logs during a rolling deployment of its instances.
+/// </summary>
 public sealed class InApplicationDeploymentTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Instances = 3;
@@ -29,7 +31,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
             builder.Services.Configure<InstanceOptions>(options => options.Connections = connections);
             // With a long TTL, the client reconnects only after a real connection loss, not after a delay on a slow
             // machine.
-            builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = Patience);
+            builder.Services.Configure<CoordinatorClientOptions>(options => options.SessionTtl = WaitTimeout);
             IHost next = await StartAsync(builder);
             running.Add((next, new Worker(Of(next))));
             if (i < Instances)
@@ -66,7 +68,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
         {
             while (!_stopping.IsCancellationRequested)
             {
-                await using LockHandle held = await client.Locks.AcquireAsync("orders", Patience);
+                await using LockHandle held = await client.Locks.AcquireAsync("orders", WaitTimeout);
                 await client.Configuration.PutAsync("a", $"{held.FencingToken}");
             }
         }
@@ -76,7 +78,8 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     {
         private const int Connected = 4000;
 
-        // The warnings that a stalled machine can cause: a late heartbeat, a slow database and a slow start.
+        // The event ids of the warnings that a slow test machine can cause: a late heartbeat, a slow database and a
+        // slow start.
         private static readonly int[] OfSlowMachines = [3012, 3013, 3112, 4501, 4502];
         private int _connections;
 
@@ -102,7 +105,8 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
                 if (eventId.Id == Connected && category == "Coordinator.Client")
                     Interlocked.Increment(ref warnings._connections);
                 if (logLevel > LogLevel.Information && !OfSlowMachines.Contains(eventId.Id))
-                    warnings.All.Enqueue($"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
+                    warnings.All.Enqueue(
+                        $"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
             }
         }
     }

@@ -19,7 +19,8 @@ using Npgsql;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests instances that authenticate to the database in the same way as the application's own data source.
+/// Tests that Coordinator, when hosted in an application, authenticates to the database in the same way as the
+/// application's own data source.
 /// </summary>
 public sealed class InApplicationLoginTests(PostgresServer server) : InApplicationTest(server)
 {
@@ -29,7 +30,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         await ExecuteAsync($"DROP ROLE IF EXISTS renewed; CREATE ROLE renewed LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO renewed");
         string password = "first";
         NpgsqlDataSourceBuilder source = new(new NpgsqlConnectionStringBuilder(ConnectionString) { Username = "renewed", Password = null }.ConnectionString);
-        source.UsePeriodicPasswordProvider((_, _) => ValueTask.FromResult(Volatile.Read(ref password)), TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
+        source.UsePeriodicPasswordProvider((_, _) => ValueTask.FromResult(Volatile.Read(ref password)),
+            TimeSpan.FromMilliseconds(20), TimeSpan.FromMilliseconds(20));
         await using NpgsqlDataSource renewed = source.Build();
         HostApplicationBuilder builder = Empty();
         builder.AddCoordinator(renewed, options => options.DataFolder = Folder);
@@ -72,9 +74,9 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         configuration["ConnectionStrings:shop"] = With("second");
         await ExecuteAsync("ALTER ROLE again PASSWORD 'second'; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'again'");
 
-        // An instance without that option makes all other instances restart their silos.
+        // Start a second instance that does not use ThroughDatabase. This makes the first instance restart its silo.
         await StartAsync(With("second"));
-        await logs.FirstAsync(4500).WaitAsync(Patience);
+        await logs.FirstAsync(4500).WaitAsync(WaitTimeout);
     }
 
     [Fact]
@@ -86,16 +88,16 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         using NotedLogs logs = new();
         builder.Logging.AddProvider(logs);
         Task starting = Add(builder).StartAsync();
-        string script = (await logs.FirstAsync(4501).WaitAsync(Patience)).Split("administrator to run: ")[1];
+        string script = (await logs.FirstAsync(4501).WaitAsync(WaitTimeout)).Split("administrator to run: ")[1];
         await ExecuteAsync(script);
-        await logs.FirstAsync(4500).WaitAsync(Patience);
+        await logs.FirstAsync(4500).WaitAsync(WaitTimeout);
         await starting;
     }
 
     [Fact]
-    public async Task A_server_that_does_not_expose_its_WAL_position_is_supported()
+    public async Task A_PostgreSQL_server_that_does_not_expose_its_WAL_position_is_supported()
     {
-        // Simulates Aurora, which rejects these functions.
+        // Simulate Amazon Aurora, which rejects calls to the WAL position functions.
         await ExecuteAsync(
             $"""
             DROP ROLE IF EXISTS managed; CREATE ROLE managed LOGIN PASSWORD 'managed'; GRANT CREATE ON DATABASE {Database} TO managed;
@@ -106,7 +108,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
         await PutAsync(first, "1");
         await StopAsync(first);
         IHost next = await StartAsync(managed);
-        await using LockHandle held = await Of(next).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle held = await Of(next).Locks.AcquireAsync("orders/42", WaitTimeout);
     }
 
     [Fact]
@@ -136,7 +138,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    public async Task With_several_hosts_the_one_that_accepts_writes_is_used()
+    public async Task With_several_database_hosts_the_one_that_accepts_writes_is_used()
     {
         using TcpListener gone = new(IPAddress.Loopback, 0);
         gone.Start();
@@ -149,7 +151,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Certificates_are_presented_and_validated_as_the_application_data_source_does(bool isTrusted)
+    public async Task Database_connections_use_the_same_TLS_certificates_and_validation_as_the_application_data_source(bool isTrusted)
     {
         using SignedCertificate authority = SignedCertificate.Root(), other = SignedCertificate.Root("Other");
         using X509Certificate2 own = WithKey(authority.Silo("localhost")), shown = WithKey(authority.Silo("shop"));
@@ -180,7 +182,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     private static async Task<string?> AcceptAsync(TcpListener listener, X509Certificate2 own)
     {
         using TcpClient client = await listener.AcceptTcpClientAsync();
-        // Otherwise the driver's second attempt would wait for its timeout.
+        // Stop listening, so that Npgsql's second connection attempt fails immediately instead of waiting for its
+        // timeout.
         listener.Stop();
         NetworkStream plain = client.GetStream();
         byte[] request = new byte[8];
@@ -196,7 +199,8 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
                 ClientCertificateRequired = true,
                 RemoteCertificateValidationCallback = (_, shown, _, _) => shown is not null,
             });
-            // With TLS 1.3, the server finishes its handshake before the client has validated the server certificate.
+            // Wait for data from the client. With TLS 1.3, the server finishes its handshake before the client has
+            // validated the server certificate.
             return await tls.ReadAsync(request) > 0 ? tls.RemoteCertificate?.Subject : null;
         }
         catch (Exception e) when (e is IOException or System.Security.Authentication.AuthenticationException)

@@ -19,7 +19,8 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
     [Fact]
     public async Task An_instance_with_a_fixed_port_joins_after_its_start_failed()
     {
-        // The silo writes this file after it has opened its port.
+        // Make the start fail by creating a directory where the silo writes a file. The silo writes that file after it
+        // has opened its port.
         DirectoryInfo obstacle = Directory.CreateDirectory(Path.Combine(Folder, "silos", "2", "orleans.silo"));
 
         await AssertJoinsAfterFailureAsync(() =>
@@ -59,7 +60,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_instance_that_joined_after_the_restored_backup_rejoins()
+    public async Task An_instance_rejoins_when_the_database_is_restored_from_a_backup_taken_before_it_joined()
     {
         IHost first = await StartAsync();
         await PutAsync(first, "1");
@@ -82,7 +83,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
 
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using NpgsqlCommand active = new("SELECT count(*) FROM coordinator_orleans.member WHERE status = 3", connection);
-        using CancellationTokenSource timeout = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (await active.ExecuteScalarAsync(timeout.Token) is not 3L)
             await Task.Delay(20, timeout.Token);
         foreach (IHost instance in (IHost[])[first, second, third])
@@ -98,10 +99,10 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
         builder.Services.Configure<InstanceOptions>(options => options.Port = port);
         Task<IHost> starting = StartAsync(builder);
 
-        await logs.FirstAsync(Unavailable).WaitAsync(Patience);
+        await logs.FirstAsync(Unavailable).WaitAsync(WaitTimeout);
         await removeCause();
 
-        await logs.FirstAsync(Joined).WaitAsync(Patience);
+        await logs.FirstAsync(Joined).WaitAsync(WaitTimeout);
         await PutAsync(await starting, "1");
     }
 }

@@ -8,7 +8,9 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests application configuration that is stored by the application's own instances.</summary>
+/// <summary>
+/// Tests loading an application's configuration from the Coordinator cluster that the application itself hosts.
+/// </summary>
 public sealed class InApplicationSettingsTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
@@ -22,7 +24,8 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         await Of(running).Configuration.PutAsync("app/Shop/Currency", "EUR");
         await BecomesAsync(running, "EUR");
 
-        // A write that was just acknowledged is only in the log, not yet in a snapshot.
+        // The next instance must also see the write that was just acknowledged. That write is only in the log, not yet
+        // in a snapshot.
         HostApplicationBuilder next = Builder();
         next.Configuration.AddCoordinator("app/");
         Assert.Equal("EUR", next.Configuration["Shop:Currency"]);
@@ -33,7 +36,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Tables_without_a_cluster_are_treated_as_empty_settings()
+    public async Task A_database_with_tables_but_no_bootstrapped_cluster_yields_empty_settings()
     {
         await using (NpgsqlConnection connection = new(ConnectionString))
         {
@@ -46,7 +49,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
-    public async Task Without_the_database_startup_fails_unless_there_is_a_copy_file()
+    public async Task Without_the_database_startup_fails_unless_there_is_a_local_copy_of_the_settings()
     {
         string copy = Path.Combine(Folder, "settings.json");
         IHost instance = await StartAsync();
@@ -54,17 +57,17 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
         Builder().Configuration.AddCoordinator("app/", options => options.CopyFile = copy);
 
         string gone = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = FreePort.Find() }.ConnectionString;
-        using CancellationTokenSource patience = new(Patience);
-        InvalidOperationException refusal;
+        using CancellationTokenSource timeout = new(WaitTimeout);
+        InvalidOperationException rejection;
         // On a busy machine, the timeout can expire before the client has reported the cause.
         do
         {
-            refusal = Assert.Throws<InvalidOperationException>(
+            rejection = Assert.Throws<InvalidOperationException>(
                 () => Builder(gone).Configuration.AddCoordinator("app/", options => options.StartTimeout = TimeSpan.FromSeconds(1)));
         }
-        while (!refusal.Message.Contains("127.0.0.1", StringComparison.Ordinal) && !patience.IsCancellationRequested);
-        Assert.Contains("the application's database", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("127.0.0.1", refusal.Message, StringComparison.Ordinal);
+        while (!rejection.Message.Contains("127.0.0.1", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
+        Assert.Contains("the application's database", rejection.Message, StringComparison.Ordinal);
+        Assert.Contains("127.0.0.1", rejection.Message, StringComparison.Ordinal);
         HostApplicationBuilder copied = Builder(gone);
         copied.Configuration.AddCoordinator("app/", options => (options.CopyFile, options.StartTimeout) = (copy, TimeSpan.FromMilliseconds(100)));
         Assert.Equal("EUR", copied.Configuration["Shop:Currency"]);
@@ -85,8 +88,8 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
 
     private static async Task BecomesAsync(IHost instance, string currency)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (instance.Services.GetRequiredService<IConfiguration>()["Shop:Currency"] != currency)
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, timeout.Token);
     }
 }

@@ -16,19 +16,19 @@ using Npgsql;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests in-process application instances that depend on nothing but a database.</summary>
+/// <summary>Tests application instances that host Coordinator in their own process and need only a database.</summary>
 public sealed class InApplicationTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
     public async Task A_lock_excludes_other_instances_and_is_released_when_its_instance_stops()
     {
         IHost first = await StartAsync(), second = await StartAsync();
-        LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", Patience);
+        LockHandle held = await Of(first).Locks.AcquireAsync("orders/42", WaitTimeout);
         await Of(second).Configuration.PutAsync("shop/currency", "EUR");
         Assert.Equal("EUR", (await Of(first).Configuration.GetAsync("shop/currency"))?.GetString());
         Assert.Null(await Of(second).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(first);
-        await using LockHandle next = await Of(second).Locks.AcquireAsync("orders/42", Patience);
+        await using LockHandle next = await Of(second).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.True(next.FencingToken > held.FencingToken);
     }
 
@@ -41,7 +41,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         builder.Services.AddSingleton(migrated).AddStartupTask<Migration>("shop/migrate");
         builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:shop", Server.ConnectionString(fresh))]);
         builder.AddCoordinator("shop", options => options.DataFolder = Folder);
-        IHost instance = await StartAsync(builder).WaitAsync(Patience);
+        IHost instance = await StartAsync(builder).WaitAsync(WaitTimeout);
         Assert.True(migrated.Task.IsCompletedSuccessfully);
         await StopAsync(instance);
         await Server.DropDatabaseAsync(fresh);
@@ -59,7 +59,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task Only_instances_whose_key_is_listed_in_the_database_are_accepted()
+    public async Task An_instance_is_trusted_only_while_its_TLS_key_is_listed_in_the_database()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -69,7 +69,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_probe_accepts_only_listed_instances_and_propagates_database_errors()
+    public async Task A_reachability_probe_accepts_only_instances_with_a_listed_key_and_propagates_database_errors()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -78,7 +78,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         IPEndPoint place = (IPEndPoint)listener.LocalEndpoint;
         async Task<bool> AskAsync()
         {
-            Task<bool> asking = one.AnswersAsync(place, CancellationToken.None);
+            Task<bool> asking = one.IsRespondingAsync(place, CancellationToken.None);
             using TcpClient accepted = await listener.AcceptTcpClientAsync();
             await using SslStream tls = new(accepted.GetStream());
             await tls.AuthenticateAsServerAsync(other.Own);
@@ -93,7 +93,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         await ExecuteAsync("INSERT INTO coordinator_orleans.instance_key TABLE kept");
         Assert.True(await AskAsync());
         listener.Stop();
-        Assert.False(await one.AnswersAsync(place, CancellationToken.None));
+        Assert.False(await one.IsRespondingAsync(place, CancellationToken.None));
     }
 
     [Fact]
@@ -127,8 +127,8 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.AddCoordinator("shop");
         using IHost host = builder.Build();
-        OptionsValidationException refusal = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
-        Assert.Contains("ConnectionStrings__shop", refusal.Message, StringComparison.Ordinal);
+        OptionsValidationException rejection = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
+        Assert.Contains("ConnectionStrings__shop", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -142,7 +142,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_database_emptied_and_bootstrapped_again_is_detected_by_an_instance_that_knew_the_old_cluster()
+    public async Task An_instance_detects_that_its_database_was_emptied_and_now_contains_a_different_cluster()
     {
         IHost known = await StartAsync();
         await Of(known).Configuration.PutAsync("a", "1");
@@ -157,7 +157,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         builder.Logging.AddProvider(logs);
         IHost here = Add(builder);
         Task starting = here.StartAsync();
-        Assert.Contains("previously contained cluster", await logs.FirstAsync(4501).WaitAsync(Patience), StringComparison.Ordinal);
+        Assert.Contains("previously contained cluster", await logs.FirstAsync(4501).WaitAsync(WaitTimeout), StringComparison.Ordinal);
         await starting;
     }
 
@@ -169,14 +169,15 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
         using (IHost host = builder.Build())
             await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync());
         string silo = Path.Combine(Folder, "silos", "2");
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource timeout = new(WaitTimeout);
         while (File.Exists(Path.Combine(silo, "silo.pid")))
-            await Task.Delay(20, patience.Token);
+            await Task.Delay(20, timeout.Token);
     }
 
     private sealed class Failing : IHostedService
     {
-        public Task StartAsync(CancellationToken cancellationToken) => throw new InvalidOperationException("Simulated startup failure, such as a port that is in use.");
+        public Task StartAsync(CancellationToken cancellationToken) =>
+            throw new InvalidOperationException("Simulated startup failure, such as a port that is in use.");
 
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }

@@ -124,12 +124,15 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         Assert.Empty(settings.GetSection("FeatureManagement:Rollout").GetChildren());
     }
 
-    /// <summary>Filters have no effect while the feature also has the plain value "true".</summary>
+    /// <summary>
+    /// The filters of a feature flag have no effect while the flag also has the plain value "true", so the import must
+    /// remove that value.
+    /// </summary>
     [Theory]
     [InlineData("Management/Beta", "true", false)]
     [InlineData("Management/Beta", "true", true)]
     [InlineData("Management", """{"Beta":true,"Old":true}""", false)]
-    public async Task Importing_filters_for_a_feature_removes_its_unconditional_true(string key, string value, bool isLater)
+    public async Task Importing_filters_for_a_feature_flag_removes_its_plain_true_value(string key, string value, bool isLater)
     {
         string prefix = $"conditions{key.Length}{isLater}/";
         byte[] file = """{ "Management": { "Beta": { "EnabledFor": [{ "Name": "Percentage" }] } } }"""u8.ToArray();
@@ -177,7 +180,8 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     {
         Setting[] many = [.. Enumerable.Range(0, 200).Select(i => new Setting($"Item{i:000}", i == 180 ? new string('x', 1024 * 1024 + 1) : "1"))];
 
-        Assert.Contains("\"Item180\"", (await Assert.ThrowsAsync<ArgumentException>(() => Stored.ImportAsync("large/", many))).Message, StringComparison.Ordinal);
+        Assert.Contains("\"Item180\"",
+            (await Assert.ThrowsAsync<ArgumentException>(() => Stored.ImportAsync("large/", many))).Message, StringComparison.Ordinal);
         Assert.Equal(0, await Stored.CountAsync("large/"));
     }
 
@@ -253,9 +257,9 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
         await Stored.PutAsync("odd/a", "1");
         await Stored.PutAsync(key, "1");
 
-        FormatException refused = await Assert.ThrowsAsync<FormatException>(() => Stored.ExportAsync("odd/"));
+        FormatException rejected = await Assert.ThrowsAsync<FormatException>(() => Stored.ExportAsync("odd/"));
 
-        Assert.Contains($"\"{key}\"", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"\"{key}\"", rejected.Message, StringComparison.Ordinal);
         await Stored.DeleteAsync(key);
         Assert.Single(await Stored.ExportAsync("odd/"));
     }

@@ -86,7 +86,7 @@ public sealed class ConfigModelTests
         bool isThen, long revision, bool isLinearizable)
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
-        Run(PutOrDelete("a", "b"), new ConfigOutput.Transacted(isThen, revision, Told: null));
+        Run(PutOrDelete("a", "b"), new ConfigOutput.Transacted(isThen, revision, Reported: null));
         Expect(isLinearizable ? Verdict.Linearizable : Verdict.NotLinearizable);
     }
 
@@ -116,12 +116,12 @@ public sealed class ConfigModelTests
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, PutOrDelete("a", "b")));
         Run(Get, new ConfigOutput.Found("b", 2, 9));
-        Run(PutOrDelete("a", "c"), new ConfigOutput.Transacted(true, 10, Told: null));
+        Run(PutOrDelete("a", "c"), new ConfigOutput.Transacted(true, 10, Reported: null));
         Expect(Verdict.NotLinearizable);
     }
 
     [Fact]
-    public void A_read_only_branch_can_report_a_revision_created_by_other_keys()
+    public void A_read_only_transaction_can_report_a_revision_created_by_writes_to_other_keys()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         var look = new ConfigInput.Transact("k", new ConfigExpectation.VersionIs(1), new ConfigAction.Get(), Else: null);
@@ -132,7 +132,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_with_an_unknown_outcome_uses_a_version_and_a_read_reveals_its_revision()
+    public void A_put_with_an_unknown_outcome_can_consume_a_version_and_a_later_read_reveals_its_revision()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
@@ -161,15 +161,15 @@ public sealed class ConfigModelTests
     [Theory]
     [InlineData(4, 5, true)]
     [InlineData(4, 4, false)]
-    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long told, long next, bool legal)
+    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long reported, long next, bool legal)
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
-        Run(PutIf(new ConfigExpectation.RevisionIs(told), "c"), new ConfigOutput.Stored(2, next));
+        Run(PutIf(new ConfigExpectation.RevisionIs(reported), "c"), new ConfigOutput.Stored(2, next));
         Expect(legal ? Verdict.Linearizable : Verdict.NotLinearizable);
     }
 
     [Fact]
-    public void A_read_of_a_unique_value_resolves_its_put_and_keeps_the_search_short()
+    public void Reading_a_unique_value_identifies_the_put_that_wrote_it_and_keeps_the_search_short()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         for (int i = 0; i < 40; i++)

@@ -4,12 +4,15 @@ using Xunit.Abstractions;
 
 namespace Coordinator.Tests.Linearizability;
 
-/// <summary>Tests the checker against Porcupine's public histories, whose verdicts are known.</summary>
+/// <summary>
+/// Tests the linearizability checker against the published histories of the Porcupine checker, whose verdicts are
+/// known.
+/// </summary>
 public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 {
     private const string Folder = "porcupine";
-    private const int EtcdHistoriesMin = 62;
-    private const int KeyValueHistoriesMin = 4;
+    private const int MinEtcdHistories = 62;
+    private const int MinKeyValueHistories = 4;
 
     public static TheoryData<string, string> Verdicts()
     {
@@ -42,8 +45,8 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
         int keyValue = reproduced.Count(r => r.StartsWith("kv/", StringComparison.Ordinal));
         output.WriteLine($"Verdicts reproduced: {etcd} etcd, {keyValue} kv, of {verdicts.Count}.");
         Assert.Equal(verdicts.Count, reproduced.Count);
-        Assert.True(etcd >= EtcdHistoriesMin, $"{etcd} etcd histories, fewer than {EtcdHistoriesMin}");
-        Assert.True(keyValue >= KeyValueHistoriesMin, $"{keyValue} kv histories, fewer than {KeyValueHistoriesMin}");
+        Assert.True(etcd >= MinEtcdHistories, $"{etcd} etcd histories, fewer than {MinEtcdHistories}");
+        Assert.True(keyValue >= MinKeyValueHistories, $"{keyValue} kv histories, fewer than {MinKeyValueHistories}");
     }
 
     private static CheckResult Check(string history)

@@ -23,7 +23,7 @@ internal sealed class TrueConfig(Random random)
 
     public ConfigOutput Apply(ConfigInput input)
     {
-        // Other keys of the group change too.
+        // Simulate writes to other keys of the group, which also advance the revision.
         groupRevision += random.Next(2);
         return input switch
         {
@@ -39,15 +39,16 @@ internal sealed class TrueConfig(Random random)
     private ConfigOutput.Transacted Transact(ConfigInput.Transact transaction)
     {
         bool holds = Holds(transaction.Expected);
-        ConfigOutput? told = (holds ? transaction.Then : transaction.Else) switch
+        ConfigOutput? reported = (holds ? transaction.Then : transaction.Else) switch
         {
             ConfigAction.Put put => Store(put.Value),
             ConfigAction.Delete => Delete(),
             ConfigAction.Get => Read(),
             _ => null,
         };
-        // Sometimes omit the step result, as the response to a retry does.
-        return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : told);
+        // Sometimes omit the result of the transaction step, as the server does when it responds to a retried
+        // transaction.
+        return new ConfigOutput.Transacted(holds, groupRevision, random.Next(3) == 0 ? null : reported);
     }
 
     private bool Holds(ConfigExpectation expected) => expected switch

@@ -26,8 +26,8 @@ internal sealed class TrueLock(Random random)
     {
         switch (input)
         {
-            // The real service returns an error code that the model does not have. The history treats it as if the lock
-            // were held by another session.
+            // For a session that has ended, the real service returns an error code that the model does not have. Record
+            // NotAcquired instead, as if another session held the lock.
             case LockInput.Acquire acquire when ended.Contains(acquire.Session):
                 return new LockOutput.NotAcquired();
             case LockInput.Acquire acquire when holder is null:
@@ -36,17 +36,17 @@ internal sealed class TrueLock(Random random)
                 token += random.Next(1, 3);
                 return new LockOutput.Granted(token);
             case LockInput.Acquire acquire:
-                return holder == acquire.Session ? new LockOutput.AlreadyHeld(Told()) : new LockOutput.NotAcquired();
+                return holder == acquire.Session ? new LockOutput.AlreadyHeld(Reported()) : new LockOutput.NotAcquired();
             case LockInput.Release release:
                 if (holder != release.Session || (release.Token != 0 && release.Token != token))
                     return new LockOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Told());
+                return new LockOutput.Released(Reported());
             case LockInput.Withdraw withdraw:
                 if (holder != withdraw.Session || heldBy != withdraw.Request)
                     return new LockOutput.NotHeld();
                 holder = null;
-                return new LockOutput.Released(Told());
+                return new LockOutput.Released(Reported());
             case LockInput.EndSession end:
                 ended.Add(end.Session);
                 holder = holder == end.Session ? null : holder;
@@ -65,5 +65,5 @@ internal sealed class TrueLock(Random random)
         return session;
     }
 
-    private long Told() => random.Next(2) == 0 ? token : 0;
+    private long Reported() => random.Next(2) == 0 ? token : 0;
 }

@@ -24,15 +24,15 @@ public sealed class ForwardingTests
         });
         await LinkedCluster.UntilLinkedAsync(a, b);
         int[] sizes = [0, 100, 1 << 20, 5, 40_000, 1 << 20, 7];
-        ForwardedAnswer[] answers = await Task.WhenAll(sizes.Select(size => a.Links.AskAsync("b", new ForwardedRequest
+        ForwardedAnswer[] responses = await Task.WhenAll(sizes.Select(size => a.Links.AskAsync("b", new ForwardedRequest
         {
             Command = new Command { PutConfig = new PutConfig { Value = ByteString.CopyFrom(new byte[size]) } },
         }, CancellationToken.None)));
-        Assert.Equal(sizes.Select(size => $"a {size}"), answers.Select(answer => answer.Command.Message));
+        Assert.Equal(sizes.Select(size => $"a {size}"), responses.Select(response => response.Command.Message));
     }
 
     [Fact]
-    public async Task A_watch_streams_responses_until_its_caller_leaves_and_the_other_silo_is_notified()
+    public async Task A_forwarded_watch_streams_responses_until_its_caller_stops_and_the_other_silo_is_then_notified()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource left = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,9 +49,9 @@ public sealed class ForwardingTests
         });
         await LinkedCluster.UntilLinkedAsync(a, b);
         List<long> pages = [];
-        await foreach (ForwardedAnswer answer in b.Links.ForwardAsync("a", Request, CancellationToken.None))
+        await foreach (ForwardedAnswer response in b.Links.ForwardAsync("a", Request, CancellationToken.None))
         {
-            pages.Add(answer.WatchPage.NextRevision);
+            pages.Add(response.WatchPage.NextRevision);
             if (pages.Count == 10)
                 break;
         }
@@ -144,7 +144,8 @@ public sealed class ForwardingTests
         Task<ForwardedAnswer> first = a.Links.AskAsync("b", Request, leaving.Token);
         Task<ForwardedAnswer> second = a.Links.AskAsync("b", Request, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", Request, CancellationToken.None)).Failure.Code);
-        // Waiting requests have a separate limit, so that neither kind blocks the other.
+        // Requests that wait for a lock have a separate limit, so that waiting requests and ordinary requests do not
+        // block each other.
         ForwardedRequest acquire = new() { Command = new Command { AcquireLock = new AcquireLock { WaitUs = -1 } } };
         Task<ForwardedAnswer> waiting = a.Links.AskAsync("b", acquire, leaving.Token);
         Assert.Equal(ErrorCode.Overloaded, (await a.Links.AskAsync("b", acquire, CancellationToken.None)).Failure.Code);

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Links;
 
 public sealed class LinkLanesTests
 {
-    private readonly byte[] _message = new byte[LinkLimits.MessageFramesBytesMax];
+    private readonly byte[] _message = new byte[LinkLimits.MaxMessageFramesBytes];
     private readonly FrameDecoder<LinkFrame> _decoder = FrameDecoder.ForLink(new ReassemblyLimits(1 << 24, 1 << 25));
     private readonly SnapshotAssembler _assembler = new(1 << 24);
     private readonly List<Envelope> _snapshots = [];
@@ -26,7 +26,7 @@ public sealed class LinkLanesTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void All_frames_arrive_intact_and_in_order_within_each_lane(int seed)
+    public void All_frames_arrive_intact_and_frames_of_the_same_kind_arrive_in_order(int seed)
     {
         Random random = new(seed);
         List<string> sent = [], received = [];
@@ -67,7 +67,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void Snapshots_appends_and_bulky_requests_take_turns()
+    public void Snapshots_log_appends_and_large_requests_share_the_link_fairly()
     {
         _lanes.Add(EnvelopeSource.Snapshot(1, new byte[1 << 20]));
         Add(EnvelopeSource.Append(1, 1, 1 << 20));
@@ -76,7 +76,8 @@ public sealed class LinkLanesTests
         int messages = 0;
         for (; received.Count < 3; messages++)
             Receive(received);
-        // Each of the three 1 MiB transfers would take 17 messages on its own.
+        // Each of the three 1 MiB transfers needs 17 messages. They are interleaved, so all three finish after about 51
+        // messages.
         Assert.InRange(messages, 45, 55);
         Assert.InRange(_snapshots.Count, 1, 1);
     }
@@ -92,7 +93,7 @@ public sealed class LinkLanesTests
         for (; !_lanes.IsEmpty; messages++)
             Receive(received);
         Assert.Equal(5000, received.Count);
-        Assert.InRange(messages, 1, (bytes / LinkLimits.MessageFramesBytesMax) + 2);
+        Assert.InRange(messages, 1, (bytes / LinkLimits.MaxMessageFramesBytes) + 2);
     }
 
     [Fact]
@@ -118,10 +119,10 @@ public sealed class LinkLanesTests
     public void An_oversized_or_malformed_snapshot_or_a_mismatched_chunk_is_rejected()
     {
         PeerEnvelope header = EnvelopeCodec.ToWire(EnvelopeSource.Snapshot(1, [1]), withSnapshotData: false);
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
-        AssertRefused(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
-        AssertRefused(new SnapshotBegin
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = (1 << 24) + 1, Envelope = header }, "limit");
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = -1, Envelope = header }, "limit");
+        AssertRejected(new SnapshotBegin { Id = 1, Bytes = 10 }, "without a valid envelope");
+        AssertRejected(new SnapshotBegin
         {
             Id = 1,
             Bytes = 10,
@@ -138,7 +139,7 @@ public sealed class LinkLanesTests
         Assert.Contains("invalid snapshot chunk", problem, StringComparison.Ordinal);
     }
 
-    private void AssertRefused(SnapshotBegin begin, string because)
+    private void AssertRejected(SnapshotBegin begin, string because)
     {
         Assert.Null(_assembler.Begin(begin, out string? problem));
         Assert.Contains(because, problem, StringComparison.Ordinal);

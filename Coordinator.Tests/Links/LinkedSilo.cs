@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>The links of one silo, together with all events that they reported.</summary>
+/// <summary>Runs the links from one silo to the other silos, and records all events that those links report.</summary>
 internal sealed class LinkedSilo : IAsyncDisposable
 {
     private LinkedSilo(LinkOptions options, Func<LinkHandlers, LinkHandlers> handlers, TimeProvider time)
@@ -25,7 +25,7 @@ internal sealed class LinkedSilo : IAsyncDisposable
             Unreachable = Unreachable.Enqueue,
             SnapshotFailed = SnapshotsFailed.Enqueue,
             FactsReceived = (silo, facts) => Facts.Enqueue((silo, facts)),
-            Refused = (silo, refusal, _) => Refused.Enqueue((silo, refusal)),
+            Refused = (silo, rejection, _) => Rejected.Enqueue((silo, rejection)),
         }), time, Loggers);
     }
 
@@ -45,7 +45,7 @@ internal sealed class LinkedSilo : IAsyncDisposable
 
     public ConcurrentQueue<(string Silo, SiloFacts Facts)> Facts { get; } = new();
 
-    public ConcurrentQueue<(string Silo, LinkRefusal Refusal)> Refused { get; } = new();
+    public ConcurrentQueue<(string Silo, LinkRefusal Refusal)> Rejected { get; } = new();
 
     public ConcurrentQueue<string> Log { get; } = new();
 

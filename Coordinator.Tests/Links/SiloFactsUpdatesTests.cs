@@ -7,11 +7,11 @@ namespace Coordinator.Tests.Links;
 public sealed class SiloFactsUpdatesTests
 {
     [Fact]
-    public void Facts_of_a_thousand_groups_are_split_into_small_pieces_and_only_the_last_sets_AllRun()
+    public void The_status_of_a_thousand_groups_is_sent_in_small_frames_and_only_the_last_frame_sets_AllRun()
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloFactsUpdates().Next(facts);
-        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkLimits.SmallFrameBytesMax));
+        Assert.All(pieces, piece => Assert.InRange(new LinkFrame { Facts = piece }.CalculateSize(), 1, LinkLimits.MaxSmallFrameBytes));
         Assert.Equal([.. Enumerable.Repeat(false, pieces.Count - 1), true], pieces.Select(piece => piece.AllRun));
         Assert.Equal([false, .. Enumerable.Repeat(true, pieces.Count - 1)], pieces.Select(piece => piece.Partial));
         Assert.Equal(facts.Groups, Heard(pieces));
@@ -41,7 +41,7 @@ public sealed class SiloFactsUpdatesTests
     }
 
     [Fact]
-    public void Applying_all_pieces_reproduces_the_latest_facts()
+    public void Applying_all_partial_updates_reproduces_the_latest_status_of_the_silo()
     {
         var random = new Random(7);
         var link = new SiloFactsUpdates();
@@ -55,7 +55,10 @@ public sealed class SiloFactsUpdatesTests
         }
     }
 
-    /// <summary>Applies the pieces as a receiving silo does.</summary>
+    /// <summary>
+    /// Applies partial status updates in order, as the receiving silo does, and returns the resulting status of each
+    /// group.
+    /// </summary>
     private static GroupFact[] Heard(IEnumerable<SiloFacts> pieces)
     {
         var known = new SortedDictionary<int, GroupFact>();
@@ -85,6 +88,9 @@ public sealed class SiloFactsUpdatesTests
         Term = term,
         StorageId = ByteString.CopyFrom(new byte[16]),
         State = "follower",
-        Members = { Enumerable.Range(1, 3).Select(peer => new MemberFact { PeerId = peer, StorageId = ByteString.CopyFrom(new byte[16]), Silo = $"silo{peer}" }) },
+        Members =
+        {
+            Enumerable.Range(1, 3).Select(peer => new MemberFact { PeerId = peer, StorageId = ByteString.CopyFrom(new byte[16]), Silo = $"silo{peer}" }),
+        },
     };
 }

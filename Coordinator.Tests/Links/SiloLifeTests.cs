@@ -3,7 +3,7 @@ using Coordinator.Silo.Links;
 
 namespace Coordinator.Tests.Links;
 
-/// <summary>Tests rule 27: only one live process has a given silo id.</summary>
+/// <summary>Tests that only one live process can have a given silo id (safety rule 27).</summary>
 public sealed class SiloLifeTests
 {
     [Theory]
@@ -13,15 +13,15 @@ public sealed class SiloLifeTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
-        LinkedSilo holder = silos.Single(silo => silo.Id == id), witness = silos.Single(silo => silo.Id == other);
+        LinkedSilo holder = silos.Single(silo => silo.Id == id), marker = silos.Single(silo => silo.Id == other);
 
-        LinkedSilo second = await cluster.StartAsideAsync(id, Direct(witness));
-        await LinkedCluster.UntilAsync(() => second.Refused.Count > 2);
-        Assert.All(second.Refused, refused => Assert.Equal((other, LinkRefusal.SiloIdTaken), refused));
+        LinkedSilo second = await cluster.StartAsideAsync(id, Direct(marker));
+        await LinkedCluster.UntilAsync(() => second.Rejected.Count > 2);
+        Assert.All(second.Rejected, rejected => Assert.Equal((other, LinkRefusal.SiloIdTaken), rejected));
         await second.LoggedAsync("Another process is already running as server");
         Assert.False(second.IsUp(other));
         Assert.Equal([$"up {other}"], holder.Events);
-        Assert.Equal([$"up {id}"], witness.Events);
+        Assert.Equal([$"up {id}"], marker.Events);
     }
 
     [Theory]
@@ -35,23 +35,23 @@ public sealed class SiloLifeTests
             DeadAfter = TimeSpan.FromMinutes(5),
             AliveWait = TimeSpan.FromMilliseconds(300),
         });
-        LinkedSilo witness = silos.Single(silo => silo.Id == other);
+        LinkedSilo marker = silos.Single(silo => silo.Id == other);
         // The connection of the dead silo stays open, as if its machine had lost power.
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         cluster.Relay("a", "b").Target = null;
 
-        LinkedSilo successor = await cluster.StartAsideAsync(id, Direct(witness));
-        await LinkedCluster.UntilAsync(() => witness.Events.Contains($"lost {id}"));
+        LinkedSilo successor = await cluster.StartAsideAsync(id, Direct(marker));
+        await LinkedCluster.UntilAsync(() => marker.Events.Contains($"lost {id}"));
         if (id == "b")
         {
             cluster.Relay("a", "b").Target = successor.Links.Address;
             cluster.Relay("a", "b").Speak();
         }
-        await LinkedCluster.UntilAsync(() => witness.Events.Count == 3);
-        Assert.Equal([$"up {id}", $"lost {id}", $"up {id}"], witness.Events);
+        await LinkedCluster.UntilAsync(() => marker.Events.Count == 3);
+        Assert.Equal([$"up {id}", $"lost {id}", $"up {id}"], marker.Events);
         await LinkedCluster.UntilAsync(() => successor.IsUp(other));
         successor.Links.Send(other, EnvelopeSource.Small(1, 77));
-        await LinkedCluster.UntilAsync(() => witness.Received.Any(item => item.Envelope.Message.Index == 77));
+        await LinkedCluster.UntilAsync(() => marker.Received.Any(item => item.Envelope.Message.Index == 77));
     }
 
     [Fact]
@@ -62,11 +62,11 @@ public sealed class SiloLifeTests
         await silos[0].Links.StopAsync();
         LinkedSilo next = await cluster.StartAsync("a");
         await LinkedCluster.UntilLinkedAsync(next, silos[1]);
-        Assert.Empty(next.Refused);
+        Assert.Empty(next.Rejected);
     }
 
     [Fact]
-    public async Task A_returning_silo_is_linked_immediately_regardless_of_the_dialer_backoff()
+    public async Task A_restarted_silo_is_linked_immediately_even_if_the_other_silo_is_in_a_long_reconnect_backoff()
     {
         await using LinkedCluster cluster = new("a", "b");
         TimeSpan never = TimeSpan.FromHours(1);
@@ -84,10 +84,10 @@ public sealed class SiloLifeTests
             await using LinkedCluster cluster = new("a", "b", "c");
             LinkedSilo[] silos = await Task.WhenAll(cluster.StartAsync("a"), cluster.StartAsync("b"), cluster.StartAsync("c"));
             await LinkedCluster.UntilLinkedAsync(silos);
-            // The event is raised shortly after the link is up.
+            // The LinkUp event is raised shortly after the link status changes, so wait for it.
             await LinkedCluster.UntilAsync(() => silos.All(silo => silo.Events.Count >= 2));
             Assert.All(silos, silo => Assert.Equal(2, silo.Events.Count));
-            Assert.All(silos, silo => Assert.Empty(silo.Refused));
+            Assert.All(silos, silo => Assert.Empty(silo.Rejected));
         }
     }
 

@@ -42,8 +42,8 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         long before = silos[0].Links.StatusOf("b").MessagesSent;
-        // The messages queue up behind a snapshot that is not being read.
-        cluster.Relay("a", "b").GoSilent();
+        // Stall the network and send a large snapshot, so that the following messages queue up behind it.
+        cluster.Relay("a", "b").StopResponding();
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         for (int i = 1; i <= 10_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
@@ -59,7 +59,7 @@ public sealed class SiloLinksTests
         LinkedSilo[] silos = await cluster.StartAllAsync();
         byte[] data = new byte[64 << 20];
         new Random(1).NextBytes(data);
-        int beats = 0, beatsBefore = 0, answered = 0;
+        int beats = 0, beatsBefore = 0, responded = 0;
         Envelope? arrived = null;
         silos[1].OnReceived = (_, envelope) =>
         {
@@ -67,14 +67,15 @@ public sealed class SiloLinksTests
                 (arrived, beatsBefore) = (envelope, beats);
             else
                 silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
-            // However slow the return path is, read no more of the snapshot until the next heartbeat has been sent.
+            // For the first heartbeats, stop reading the snapshot until the sender has queued its next heartbeat. The
+            // test then does not depend on how fast the responses travel.
             if (arrived is null && beats < 3)
-                SpinWait.SpinUntil(() => Volatile.Read(ref answered) >= beats, TimeSpan.FromMinutes(1));
+                SpinWait.SpinUntil(() => Volatile.Read(ref responded) >= beats, TimeSpan.FromMinutes(1));
         };
         silos[0].OnReceived = (_, envelope) =>
         {
             silos[0].Links.Send("b", EnvelopeSource.Small(1, envelope.Message.Index + 1));
-            Interlocked.Increment(ref answered);
+            Interlocked.Increment(ref responded);
         };
 
         silos[0].Links.Send("b", EnvelopeSource.Snapshot(1, data));
@@ -82,7 +83,8 @@ public sealed class SiloLinksTests
 
         await LinkedCluster.UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
-        // Each heartbeat was sent after the response to the previous one, so none of them waited for the snapshot.
+        // At least three heartbeat round trips completed before the snapshot arrived, so the heartbeats did not wait
+        // behind it.
         Assert.InRange(beatsBefore, 3, int.MaxValue);
         Assert.Empty(silos[0].SnapshotsFailed);
     }
@@ -96,7 +98,7 @@ public sealed class SiloLinksTests
             OutgoingBytesMax = 1 << 20,
             UnreachableInterval = TimeSpan.FromMilliseconds(1),
         });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 400; i++)
             silos[0].Links.Send("b", EnvelopeSource.Append(1, i, 100_000));
         Assert.NotEmpty(silos[0].Unreachable);
@@ -113,16 +115,17 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { OutgoingMessagesMax = 100 });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         for (int i = 0; i < 100_000; i++)
             silos[0].Links.Send("b", EnvelopeSource.Small(1, i));
         Assert.InRange(silos[0].Links.StatusOf("b").PeerMessagesDropped, 1, 100_000);
         Assert.NotEmpty(silos[0].Unreachable);
     }
 
+    /// <summary>Sends messages to a silo that has no link.</summary>
     /// <param name="other">
-    /// A silo that is configured but not running, or one that is not configured, such as the silo of a member whose
-    /// machine is gone.
+    /// The target silo. Silo "b" is configured but not running. Silo "c" is not configured, like the silo of a peer
+    /// whose machine was removed.
     /// </param>
     [Theory]
     [InlineData("b")]
@@ -162,7 +165,7 @@ public sealed class SiloLinksTests
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync();
         LinkedSilo sender = silos.Single(silo => silo.Id == from), receiver = silos.Single(silo => silo.Id == to);
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         sender.Links.Send(to, EnvelopeSource.Snapshot(1, new byte[32 << 20]));
         sender.Links.Send(to, EnvelopeSource.Snapshot(2, new byte[10]));
         cluster.Relay("a", "b").Cut();
@@ -193,7 +196,7 @@ public sealed class SiloLinksTests
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
-        cluster.Relay("a", "b").GoSilent();
+        cluster.Relay("a", "b").StopResponding();
         await LinkedCluster.UntilAsync(() => silos[0].Events.Contains("lost b") && silos[1].Events.Contains("lost a"));
         await Task.WhenAll(silos[..2].Select(silo => silo.LoggedAsync("No data was received")));
         await LinkedCluster.UntilAsync(() =>
@@ -221,7 +224,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task Facts_are_sent_first_on_a_new_link_and_whenever_they_change()
+    public async Task A_silo_sends_its_status_when_a_link_opens_and_whenever_the_status_changes()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");

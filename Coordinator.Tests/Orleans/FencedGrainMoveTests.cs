@@ -7,7 +7,9 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests fenced grains that leave their silo.</summary>
+/// <summary>
+/// Tests fenced grains, which hold a lock while they are active, when they migrate or their silo stops.
+/// </summary>
 public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(server)
 {
     protected override int Silos => 2;
@@ -15,14 +17,14 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Migrated_state_is_read_again_after_the_lock_is_acquired(bool isOfOrleansClass)
+    public async Task A_migrated_grain_reads_its_state_again_after_it_acquires_its_lock(bool isOfOrleansClass)
     {
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass
             ? Running[0].Grains.GetGrain<IPurseGrain>("a")
             : Running[0].Grains.GetGrain<IAccountGrain>("a");
         string name = $"grain/{account.GetGrainId()}";
-        await account.DepositAsync(5).WaitAsync(Patience);
+        await account.DepositAsync(5).WaitAsync(WaitTimeout);
         SiloAddress from = await account.WhereAsync();
         SiloAddress to = Running.Select(silo => silo.Get<ILocalSiloDetails>().SiloAddress).First(silo => !silo.Equals(from));
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
@@ -30,8 +32,9 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "another client waits for the lock");
 
         await account.MoveAsync(to);
-        // This client holds the lock between the two activations.
-        LockHandle held = await waiting.WaitAsync(Patience);
+        // The other client gets the lock after the old activation releases it and before the new activation acquires
+        // it.
+        LockHandle held = await waiting.WaitAsync(WaitTimeout);
         await using (NpgsqlConnection connection = await Server.ConnectAsync(Database))
         {
             await using var write = new NpgsqlCommand(
@@ -55,14 +58,14 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
         await ReadyAsync();
         TestSilo leaving = Running[1];
         CoordinatorClient its = leaving.Grains.GetCoordinator();
-        await its.Locks.AcquireAsync("held").WaitAsync(Patience);
+        await its.Locks.AcquireAsync("held").WaitAsync(WaitTimeout);
         long session = its.SessionId!.Value;
         CoordinatorSessions sessions = Running[0].Grains.GetCoordinator().Sessions;
         Assert.NotNull(await sessions.DescribeAsync(session));
 
         await StopAsync(leaving);
 
-        Assert.Null(await sessions.DescribeAsync(session).WaitAsync(Patience));
+        Assert.Null(await sessions.DescribeAsync(session).WaitAsync(WaitTimeout));
     }
 
     /// <summary>

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Tests grains that hold a lock for as long as they are active.</summary>
 public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(server)
 {
-    /// <summary>A token higher than any that a cluster currently grants.</summary>
+    /// <summary>A fencing token that is higher than any token that the test cluster grants.</summary>
     private const long FarToken = 9_000_000_000_000_000_000;
 
     private IAccountGrain Account => Running[0].Grains.GetGrain<IAccountGrain>("a");
@@ -20,11 +20,11 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task Grain_writes_carry_a_token_that_increases_with_each_activation()
     {
         await ReadyAsync();
-        (long first, long balance) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long first, long balance) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         Assert.Equal(5, balance);
         Assert.Equal((first, 5), await Account.GetAsync());
         await Account.LeaveAsync();
-        (long second, balance) = await Account.DepositAsync(2).WaitAsync(Patience);
+        (long second, balance) = await Account.DepositAsync(2).WaitAsync(WaitTimeout);
         Assert.True(second > first, $"{second} after {first}");
         Assert.Equal(7, balance);
     }
@@ -33,9 +33,9 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task A_grain_that_loses_its_lock_deactivates_and_the_next_activation_has_a_higher_token()
     {
         await ReadyAsync();
-        (long first, _) = await Account.DepositAsync(5).WaitAsync(Patience);
-        Assert.Null(await Coordinator.Locks.TryAcquireAsync(LockName).WaitAsync(Patience));
-        await Coordinator.Locks.ForceReleaseAsync(LockName, "a test").WaitAsync(Patience);
+        (long first, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
+        Assert.Null(await Coordinator.Locks.TryAcquireAsync(LockName).WaitAsync(WaitTimeout));
+        await Coordinator.Locks.ForceReleaseAsync(LockName, "a test").WaitAsync(WaitTimeout);
         (long Token, long Balance) after = default;
         long deposits = 0;
         await UntilAsync(
@@ -43,8 +43,8 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
             {
                 try
                 {
-                    // Deposits of the old activation also count until it learns of the loss or another activation
-                    // writes.
+                    // The old activation can still complete deposits until it learns that it lost the lock or another
+                    // activation writes. Count those deposits too.
                     after = await Account.DepositAsync(1);
                     deposits++;
                 }
@@ -62,31 +62,31 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     public async Task An_activation_that_lost_its_lock_cannot_overwrite_state_written_with_a_later_token()
     {
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await ChangeStoredAsync($"\"Token\":{token}", $"\"Token\":{FarToken}");
 
-        await Assert.ThrowsAsync<FenceLostException>(() => Account.DepositLateAsync(1).WaitAsync(Patience));
+        await Assert.ThrowsAsync<FenceLostException>(() => Account.DepositLateAsync(1).WaitAsync(WaitTimeout));
 
         Assert.Contains($"\"Token\":{FarToken},\"Value\":5}}", await StoredAsync(), StringComparison.Ordinal);
     }
 
     /// <summary>
-    /// This occurs if the lock name was previously in another group, or if the storage belonged to a cluster with
-    /// higher tokens.
+    /// The stored token can be higher than the current one if the lock previously belonged to another group, or if the
+    /// state was written under a cluster with higher tokens.
     /// </summary>
     [Fact]
     public async Task An_activation_that_holds_its_lock_can_overwrite_state_with_a_higher_token()
     {
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await LeaveAsync();
         await ChangeStoredAsync($"\"Token\":{token}", $"\"Token\":{FarToken}");
 
-        (long next, long balance) = await Account.DepositAsync(1).WaitAsync(Patience);
+        (long next, long balance) = await Account.DepositAsync(1).WaitAsync(WaitTimeout);
 
         Assert.InRange(next, token + 1, FarToken - 1);
         Assert.Equal(6, balance);
-        Assert.Equal(7, (await Account.DepositAsync(1).WaitAsync(Patience)).Balance);
+        Assert.Equal(7, (await Account.DepositAsync(1).WaitAsync(WaitTimeout)).Balance);
     }
 
     [Theory]
@@ -97,10 +97,10 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         await ReadyAsync();
         IAccountGrain account = isOfOrleansClass ? Running[0].Grains.GetGrain<IPurseGrain>("a") : Account;
         string name = $"grain/{account.GetGrainId()}";
-        await account.DepositAsync(5).WaitAsync(Patience);
+        await account.DepositAsync(5).WaitAsync(WaitTimeout);
         await account.LeaveAsync();
         await using CoordinatorClient other = Running[0].Grains.CreateCoordinator(new CoordinatorClientOptions());
-        LockHandle held = await other.Locks.AcquireAsync(name).WaitAsync(Patience);
+        LockHandle held = await other.Locks.AcquireAsync(name).WaitAsync(WaitTimeout);
 
         Task activating = account.GetAsync();
         await UntilAsync(async () => await other.Locks.DescribeAsync(name) is { Waiters.Count: 1 }, "an activation waits for the lock");
@@ -110,26 +110,29 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
         // Even if the call timed out, it has activated the grain.
         await activating.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Assert.Equal(105, (await account.GetAsync().WaitAsync(Patience)).Balance);
+        Assert.Equal(105, (await account.GetAsync().WaitAsync(WaitTimeout)).Balance);
     }
 
-    /// <summary>The first releases define the state type in a different assembly than later releases.</summary>
+    /// <summary>
+    /// The stored JSON names the assembly of the state type. Early releases define that type in a different assembly
+    /// than later releases, and both names must be readable.
+    /// </summary>
     [Fact]
     public async Task The_stored_state_format_is_compatible_with_all_releases_in_both_directions()
     {
         const string Former = "]], Coordinator.Client\"";
         await ReadyAsync();
-        (long token, _) = await Account.DepositAsync(5).WaitAsync(Patience);
+        (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
         await LeaveAsync();
         Assert.Equal(
             """{"$id":"1","$type":"Coordinator.Client.Orleans.FencedState`1[[System.Int64, System.Private.CoreLib]], Coordinator.Client","""
             + $"\"Token\":{token},\"Value\":5}}",
             await StoredAsync());
-        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(Patience));
+        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(WaitTimeout));
 
         await LeaveAsync();
         await ChangeStoredAsync(Former, "]], Coordinator.Client.Orleans\"");
-        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(Patience));
+        Assert.Equal((token, 5), await Account.GetAsync().WaitAsync(WaitTimeout));
     }
 
     private static string LockName => "grain/account/a";

@@ -4,10 +4,12 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests what a starting silo gathers from the peer databases when one of them is unreachable.</summary>
+/// <summary>
+/// Tests how a starting silo reads the cluster identity from the peer databases when one of them is unreachable.
+/// </summary>
 public sealed class GatheredDatabasesTests
 {
-    private static readonly OrleansFounding.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
+    private static readonly OrleansBootstrap.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);
 
     [Fact]
     public async Task A_database_failure_is_propagated_for_a_retry_even_while_another_database_is_unreachable() =>
@@ -15,7 +17,7 @@ public sealed class GatheredDatabasesTests
             () => GatherAsync(new("east", Task.FromException<StoredSilo>(new IOException())), Away));
 
     [Fact]
-    public async Task One_database_that_knows_the_cluster_is_sufficient()
+    public async Task A_silo_can_start_as_soon_as_one_database_has_a_record_of_the_cluster()
     {
         StoredSilo knows = new("east", Guid.NewGuid(), [1]);
         Assert.Equal(
@@ -24,6 +26,6 @@ public sealed class GatheredDatabasesTests
                 new("east", Task.FromResult(knows)), new("north", Task.FromException<StoredSilo>(new IOException())), Away));
     }
 
-    private static Task<List<StoredSilo>> GatherAsync(params OrleansFounding.Claim[] claims) =>
-        OrleansFounding.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
+    private static Task<List<StoredSilo>> GatherAsync(params OrleansBootstrap.Claim[] claims) =>
+        OrleansBootstrap.GatherAsync(claims, TimeProvider.System, NullLogger.Instance, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(30));
 }

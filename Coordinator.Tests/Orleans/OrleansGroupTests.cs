@@ -13,45 +13,45 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Orleans;
 
-/// <summary>Tests one group on in-process silos that join and leave.</summary>
+/// <summary>Tests one Raft group while in-process silos join and leave the Orleans cluster.</summary>
 public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
     public async Task Peers_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         CoordinatorConfiguration configuration = Running[0].Grains.GetCoordinator().Configuration;
-        await AnswerAsync(() => configuration.PutAsync("first", "1"));
+        await RespondAsync(() => configuration.PutAsync("first", "1"));
         TestSilo second = await StartAsync(Options());
         TestSilo third = await StartAsync(Options());
         await UntilAsync(async () => (await PlacedAsync()).Values.Distinct().Count() == 3, "each silo has a peer");
         await AllRunAsync(third);
-        Assert.Equal("1", (await AnswerAsync(() => third.Grains.GetCoordinator().Configuration.GetAsync("first")))?.GetString());
+        Assert.Equal("1", (await RespondAsync(() => third.Grains.GetCoordinator().Configuration.GetAsync("first")))?.GetString());
 
         await StopAsync(third);
         await UntilAsync(
             async () => (await PlacedAsync()) is { Count: 3 } placed && placed.Values.Distinct().Count() == 2,
             "the two remaining silos have all peers");
         await AllRunAsync(second);
-        await AnswerAsync(() => configuration.PutAsync("second", "2"));
+        await RespondAsync(() => configuration.PutAsync("second", "2"));
     }
 
     [Fact]
-    public async Task With_one_database_per_peer_an_emptied_database_does_not_get_its_peer_back()
+    public async Task With_one_database_per_peer_a_peer_whose_database_was_emptied_is_not_recreated()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         // Two silos bootstrap concurrently. One wins, and both end up with the same group.
         TestSilo[] silos = await Task.WhenAll(StartAsync(options), StartAsync(options));
-        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(Patience);
+        Guid[] clusters = await Task.WhenAll(silos.Select(silo => silo.Groups.Founded)).WaitAsync(WaitTimeout);
         Assert.Single(clusters.Distinct());
-        await AnswerAsync(() => silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes"));
+        await RespondAsync(() => silos[1].Grains.GetCoordinator().Configuration.PutAsync("kept", "yes"));
         foreach (TestSilo silo in silos)
             await StopAsync(silo);
 
         await EmptyDatabaseAsync(options.Databases["east"]);
         TestSilo again = await StartAsync(options);
-        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(Patience));
-        Assert.Equal("yes", (await AnswerAsync(() => again.Grains.GetCoordinator().Configuration.GetAsync("kept")))?.GetString());
-        GroupInfo group = await AnswerAsync(() => again.Grains.GetCoordinator().Cluster.DescribeAsync());
+        Assert.Equal(clusters[0], await again.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Equal("yes", (await RespondAsync(() => again.Grains.GetCoordinator().Configuration.GetAsync("kept")))?.GetString());
+        GroupInfo group = await RespondAsync(() => again.Grains.GetCoordinator().Cluster.DescribeAsync());
         Assert.Equal(0, group.FailuresTolerated);
         Assert.DoesNotContain(group.Peers, peer => peer is { Silo: "east", State: "leader" or "follower" });
     }
@@ -61,14 +61,14 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     {
         CoordinatorCluster cluster = Running[0].Grains.GetCoordinator().Cluster;
         await AllRunAsync(Running[0]);
-        GroupInfo before = await AnswerAsync(() => cluster.DescribeAsync());
+        GroupInfo before = await RespondAsync(() => cluster.DescribeAsync());
         long wanted = before.Peers.First(peer => peer.PeerId != before.LeaderPeerId).PeerId;
-        GroupInfo after = await AnswerAsync(() => cluster.TransferLeadershipAsync(toPeerId: wanted));
+        GroupInfo after = await RespondAsync(() => cluster.TransferLeadershipAsync(toPeerId: wanted));
         Assert.Equal(wanted, after.LeaderPeerId);
     }
 
     [Fact]
-    public async Task A_fenced_peer_leaves_a_tombstone_and_is_not_reactivated_immediately()
+    public async Task A_peer_whose_storage_was_taken_over_is_not_reactivated_until_its_backoff_expires()
     {
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var take = new NpgsqlCommand(
@@ -83,11 +83,11 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
             taken = (long)(await take.ExecuteScalarAsync())!;
             await UntilAsync(() => Task.FromResult(tombstones.LeftOf(fenced) > TimeSpan.Zero), "the peer has a tombstone");
             // The other two peers keep serving.
-            await AnswerAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
+            await RespondAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
             found = (long)(await look.ExecuteScalarAsync())!;
         }
-        // Retry if the tombstone has expired, as it can on a busy machine, because the peer is then correctly
-        // reactivated.
+        // The tombstone blocks the peer's reactivation only for a limited time. Retry if it has already expired, as it
+        // can on a busy machine, because the peer is then correctly reactivated.
         while (tombstones.LeftOf(fenced) <= TimeSpan.Zero);
         Assert.Equal(taken, found);
         await AllRunAsync(Running[0]);
@@ -95,11 +95,11 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     }
 
     /// <summary>
-    /// An application's silos form one Orleans cluster, even if one of them has the connection string of a different
-    /// database.
+    /// All silos of an application form one Orleans cluster and exchange status reports. A silo with the wrong
+    /// connection string therefore reports the status of a different Coordinator cluster.
     /// </summary>
     [Fact]
-    public async Task Facts_from_a_silo_of_another_cluster_do_not_remove_a_local_peer_from_its_group()
+    public async Task A_status_report_from_a_silo_of_another_cluster_does_not_remove_a_local_peer_from_its_group()
     {
         await ReadyAsync();
         var leader = new GroupFact { PeerId = 4, LeaderPeerId = 4, State = "leader", Place = "peer 4", NextPeerId = 5, DeparturesKnown = true };

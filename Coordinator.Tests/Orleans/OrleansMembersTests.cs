@@ -62,7 +62,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
         foreach (long peer in (long[])[1, 2])
         {
-            await AnswerAsync(async () =>
+            await RespondAsync(async () =>
             {
                 await Cluster(silos[0]).RemovePeerAsync(peer);
                 return true;
@@ -139,12 +139,12 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     public async Task A_cluster_is_not_bootstrapped_with_an_even_number_of_databases()
     {
         TestSilo silo = await StartAsync(await ApartAsync("east", "west"));
-        GroupStartException refused = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(Patience));
-        Assert.Contains("odd number of databases", refused.Message, StringComparison.Ordinal);
+        GroupStartException rejected = await Assert.ThrowsAsync<GroupStartException>(() => silo.Groups.Founded.WaitAsync(WaitTimeout));
+        Assert.Contains("odd number of databases", rejected.Message, StringComparison.Ordinal);
     }
 
     /// <summary>
-    /// Empties a peer's database while no silo is running, so that no silo has the peer's state in memory.
+    /// Empties a peer's database while no silo is running. No silo then has the peer's state in memory.
     /// </summary>
     async Task<long> IPeersApart.LoseAsync()
     {
@@ -166,7 +166,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
         await UntilAsync(async () => (successor = await PeerInAsync(_lost[lost])) != lost, $"a peer in the place of {lost}");
         await UntilWholeAsync(
             Running[0], [.. (await DescribeAsync(Running[0])).Peers.Where(peer => peer.PeerId != lost).Select(peer => (peer.PeerId, peer.Silo))]);
-        // Until most have stored that it has left, voters that restart may need its vote.
+        // Wait until the removal of the lost peer is complete. Until a majority has stored the removal, voters that
+        // restart may still need the vote of the lost peer.
         await UntilForgottenAsync([.. Running]);
         return successor;
     }
@@ -177,7 +178,9 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private Task<TestSilo[]> StartAllAsync() => Task.WhenAll(Enumerable.Range(0, _silos).Select(_ => StartAsync(_options)));
 
-    /// <summary>Returns the peer in a location. During a replacement, returns the new peer.</summary>
+    /// <summary>
+    /// Returns the id of the peer in the given storage location. During a replacement, returns the id of the new peer.
+    /// </summary>
     private async Task<long> PeerInAsync(string place) =>
         (await DescribeAsync(Running[0])).Peers.Where(peer => peer.Silo == place).Max(peer => peer.PeerId);
 
@@ -186,16 +189,16 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     private static CoordinatorCluster Cluster(TestSilo silo) => silo.Grains.GetCoordinator().Cluster;
 
-    private Task<GroupInfo> DescribeAsync(TestSilo silo) => AnswerAsync(() => Cluster(silo).DescribeAsync());
+    private Task<GroupInfo> DescribeAsync(TestSilo silo) => RespondAsync(() => Cluster(silo).DescribeAsync());
 
     private Task<long> AddAsync(TestSilo silo, Guid nonce, long? replaces = null, string? place = null) =>
-        AnswerAsync(() => Cluster(silo).AddPeerAsync(nonce: nonce, silo: place, replaces: replaces));
+        RespondAsync(() => Cluster(silo).AddPeerAsync(nonce: nonce, silo: place, replaces: replaces));
 
     private async Task PutAsync(TestSilo silo, string value) =>
-        await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync("key", value));
+        await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.PutAsync("key", value));
 
     private async Task<string?> GetAsync(TestSilo silo) =>
-        (await AnswerAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
+        (await RespondAsync(() => silo.Grains.GetCoordinator().Configuration.GetAsync("key")))?.GetString();
 
     /// <summary>Waits until the group consists of exactly these voters and all of them have caught up.</summary>
     private async Task UntilWholeAsync(TestSilo silo, params (long, string)[] voters)
@@ -208,7 +211,8 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
                 return voters.Order().SequenceEqual(group.Peers.Select(peer => (peer.PeerId, peer.Silo)).Order())
                     && group.Peers.All(peer => peer.IsVoter) && group.VotersCaughtUp == voters.Length;
             },
-            () => string.Join(", ", group?.Peers.Select(peer => $"{peer.PeerId} {peer.Silo} {(peer.IsVoter ? "voter" : "learner")} {peer.State} {peer.LastIndex} {peer.Detail}") ?? []));
+            () => string.Join(", ", group?.Peers.Select(
+                peer => $"{peer.PeerId} {peer.Silo} {(peer.IsVoter ? "voter" : "learner")} {peer.State} {peer.LastIndex} {peer.Detail}") ?? []));
     }
 
     private async Task<OrleansGroupOptions> ApartAsync(params string[] names)

@@ -12,16 +12,16 @@ public sealed class PeerAbilitiesTests
     private static readonly PeerKey Peer = new(0, new PeerId(2));
 
     [Fact]
-    public void Silos_are_ranked_by_feature_level_then_database_access_then_tombstone()
+    public void Silos_are_ranked_for_a_peer_by_feature_level_then_database_access_then_recent_failure_of_that_peer()
     {
         var able = new SiloFacts { SupportedLevel = FeatureLevels.Known };
         SiloFacts failed = able.Clone(), cutOff = able.Clone(), earlier = able.Clone();
         failed.Avoid.Add("0/2");
         cutOff.Unreached.Add("east");
         earlier.SupportedLevel = FeatureLevels.KnownBefore;
-        SiloFacts?[] told = [able, failed, cutOff, earlier, null];
+        SiloFacts?[] reported = [able, failed, cutOff, earlier, null];
 
-        PeerAbility[] found = [.. told.Select(silo => PeerAbilities.Of(silo, Peer, "east", FeatureLevels.Known))];
+        PeerAbility[] found = [.. reported.Select(silo => PeerAbilities.Of(silo, Peer, "east", FeatureLevels.Known))];
 
         Assert.Equal([PeerAbility.Able, PeerAbility.Tombstone, PeerAbility.NoDatabase, PeerAbility.EarlierProgram, PeerAbility.OtherCluster], found);
         Assert.Equal(found, found.OrderDescending());

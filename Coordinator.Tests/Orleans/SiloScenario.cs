@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>Base class for tests that run the silos of one application in this process, sharing one database.</summary>
 public abstract class SiloScenario(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
-    protected static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly List<TestSilo> _silos = [];
     private readonly List<string> _databases = [];
@@ -73,6 +73,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         return other.ConnectionString(directory);
     }
 
+    /// <summary>Returns options that give each of the three peers its own new database.</summary>
     /// <param name="directory">The connection string of the grain directory's database.</param>
     protected async Task<OrleansGroupOptions> WithDatabasesAsync(string directory)
     {
@@ -93,8 +94,11 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         await drop.ExecuteNonQueryAsync();
     }
 
+    /// <summary>Starts a silo and adds it to the running silos.</summary>
     /// <param name="options">The options of the silo.</param>
-    /// <param name="clustering">The clustering database. See <see cref="TestSilo.StartAsync"/>.</param>
+    /// <param name="clustering">
+    /// The connection string of the Orleans clustering database. See <see cref="TestSilo.StartAsync"/>.
+    /// </param>
     internal async Task<TestSilo> StartAsync(OrleansGroupOptions options, string? clustering = null)
     {
         TestSilo silo = await TestSilo.StartAsync(options, Configure, clustering);
@@ -117,21 +121,22 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
     /// <summary>
     /// Retries an idempotent request until it receives a response. A request can time out on a busy machine.
     /// </summary>
-    protected async Task<T> AnswerAsync<T>(Func<Task<T>> ask)
+    protected async Task<T> RespondAsync<T>(Func<Task<T>> ask)
     {
-        T answer = default!;
+        T response = default!;
         await UntilAsync(
             async () =>
             {
-                answer = await ask().WaitAsync(Patience);
+                response = await ask().WaitAsync(WaitTimeout);
                 return true;
             },
-            "it is answered");
-        return answer;
+            "the request gets a response");
+        return response;
     }
 
     protected Task UntilAsync(Func<Task<bool>> holds, string what) => UntilAsync(holds, () => what);
 
+    /// <summary>Waits until a condition holds.</summary>
     /// <param name="holds">
     /// The condition. A timeout or an unknown outcome, which can occur on a busy machine, counts as not yet met.
     /// </param>
@@ -141,7 +146,7 @@ public abstract class SiloScenario(PostgresServer server) : IClassFixture<Postgr
         long startedAt = Stopwatch.GetTimestamp();
         while (!await HoldsAsync())
         {
-            if (Stopwatch.GetElapsedTime(startedAt) > Patience)
+            if (Stopwatch.GetElapsedTime(startedAt) > WaitTimeout)
                 Assert.Fail($"Timed out waiting for this condition: {what()}. {string.Join(' ', _silos)}");
             await Task.Delay(20);
         }

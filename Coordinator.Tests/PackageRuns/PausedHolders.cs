@@ -5,8 +5,9 @@ using Coordinator.Tests.Fences;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A process that holds thousands of locks and is paused until another process has acquired them. It then writes as if
-/// it still held them, as any holder does that is paused after it last checked its lock.
+/// A process that acquires thousands of locks and is then paused until another process has acquired them. When it
+/// resumes, it writes as if it still held them. Any holder does this if it is paused just after it last checked its
+/// lock.
 /// </summary>
 internal static class PausedHolders
 {
@@ -24,10 +25,10 @@ internal static class PausedHolders
         LockHandle[] held = await AcquireAsync(silo, count);
         Console.Out.WriteLine("held");
         Console.In.ReadLine();
-        int[] accepted = new int[GuardedOrders.Guards.Length], refused = new int[GuardedOrders.Guards.Length];
-        await WriteAllAsync(orders, held, "stale", (guard, isAccepted) => Interlocked.Increment(ref (isAccepted ? accepted : refused)[guard]));
+        int[] accepted = new int[GuardedOrders.Guards.Length], rejected = new int[GuardedOrders.Guards.Length];
+        await WriteAllAsync(orders, held, "stale", (guard, isAccepted) => Interlocked.Increment(ref (isAccepted ? accepted : rejected)[guard]));
         Console.Out.WriteLine($"accepted {string.Join(' ', accepted)}");
-        Console.Out.WriteLine($"refused {string.Join(' ', refused)}");
+        Console.Out.WriteLine($"refused {string.Join(' ', rejected)}");
     }
 
     /// <summary>
@@ -42,12 +43,14 @@ internal static class PausedHolders
             clients[id / HoldersOfClient].Locks.AcquireAsync(GuardedOrders.LockOf(id), Timeout.InfiniteTimeSpan)));
     }
 
-    /// <param name="tell">
-    /// A callback that receives the index of the guard and whether the guard accepted the write.
+    /// <summary>Writes every order with the fencing token of its lock.</summary>
+    /// <param name="report">
+    /// A callback that receives the index of the fencing technique in <see cref="GuardedOrders.Guards"/> and whether
+    /// the write was accepted.
     /// </param>
-    public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> tell) => Parallel.ForEachAsync(
+    public static Task WriteAllAsync(GuardedOrders orders, LockHandle[] held, string state, Action<int, bool> report) => Parallel.ForEachAsync(
         Enumerable.Range(0, held.Length), new ParallelOptions { MaxDegreeOfParallelism = Writers },
-        async (id, _) => tell(
+        async (id, _) => report(
             // The writer assumes that it holds the lock, even if its client has already detected the loss.
             id % GuardedOrders.Guards.Length, await orders.WriteAsync(id, new HeldLock(held[id].FencingToken, held[id].Name), state)));
 }

@@ -8,7 +8,7 @@ namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
 /// Pauses thousands of lock holders for longer than their TTL and lets them write after their locks have new holders.
-/// Checks that no guard accepts any of these writes.
+/// Checks that each fencing technique rejects all of these writes.
 /// </summary>
 /// <remarks>COORDINATOR_HOLDERS_RUN sets the number of holders (scripts/package-runs).</remarks>
 [Collection(SiloProcesses.Name)]
@@ -17,7 +17,7 @@ namespace Coordinator.Tests.PackageRuns;
 public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 {
     [LongRunFact("COORDINATOR_HOLDERS_RUN", "scripts/package-runs holders")]
-    public async Task No_guard_accepts_a_write_from_a_holder_that_was_paused_past_its_TTL()
+    public async Task Every_fencing_technique_rejects_writes_from_a_holder_that_was_paused_past_its_TTL()
     {
         int count = RunSize.Of("COORDINATOR_HOLDERS_RUN", 10_000);
         PostgresServer server = new();
@@ -40,9 +40,9 @@ public sealed class PausedHoldersRunTests(ITestOutputHelper output)
 
             paused.Write("go on");
             UnixSignals.Send(paused.Pid, UnixSignal.Continue);
-            string[] stale = (await paused.ReadAsync("accepted ")).Split(' ')[1..], refused = (await paused.ReadAsync("refused ")).Split(' ')[1..];
+            string[] stale = (await paused.ReadAsync("accepted ")).Split(' ')[1..], rejected = (await paused.ReadAsync("refused ")).Split(' ')[1..];
             for (int guard = 0; guard < GuardedOrders.Guards.Length; guard++)
-                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {refused[guard]} writes of paused holders rejected, {stale[guard]} accepted");
+                output.WriteLine($"holders: {GuardedOrders.Guards[guard]}: {rejected[guard]} writes of paused holders rejected, {stale[guard]} accepted");
             Assert.All(stale, one => Assert.Equal("0", one));
             Assert.Equal(count, await orders.CountAsync("next"));
         }

@@ -23,7 +23,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
 
     private const int StorageTrusted = 3046;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly SilosInMemory _silos = new(server);
     private readonly ConcurrentDictionary<int, int> _events = [];
@@ -34,12 +34,14 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         _silos.Logs = new EventLog(_events);
         await _silos.StartAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
-            await _silos.Joined(silo).WaitAsync(Patience);
+            await _silos.Joined(silo).WaitAsync(WaitTimeout);
     }
 
     public async Task DisposeAsync() => await _silos.EndAsync();
 
-    /// <summary>Specifies what is lost together with the rows, and therefore cannot reveal the rollback.</summary>
+    /// <summary>
+    /// Specifies what is lost in addition to the database rows, and therefore cannot reveal the rollback.
+    /// </summary>
     public enum Lost
     {
         /// <summary>Only the rows are rolled back. The silo's durability marker detects the rollback.</summary>
@@ -84,7 +86,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
-    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_on_later_starts()
+    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_keeps_running_after_restarts()
     {
         string kept = await PutSomeAsync();
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -92,7 +94,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
             await KeepAsync(silo, "before");
         await _silos.StartAsync(SilosInMemory.Ids);
         await PutSomeAsync();
-        // A peer that has not received these writes yet would lose nothing in the rollback.
+        // Wait for all peers, because a peer that has not received these writes yet would lose nothing in the rollback.
         foreach (string silo in SilosInMemory.Ids)
             await UntilAsync(() => IsRemembered(silo), "the durability marker is current");
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -136,7 +138,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         _silos.TrustStorage = true;
         await _silos.StartAsync(SilosInMemory.Ids);
         foreach (string silo in SilosInMemory.Ids)
-            Assert.NotEqual(before, await _silos.Joined(silo).WaitAsync(Patience));
+            Assert.NotEqual(before, await _silos.Joined(silo).WaitAsync(WaitTimeout));
         await PutSomeAsync();
     }
 
@@ -145,7 +147,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     {
         await PutSomeAsync();
         await _silos.StopAsync("a", "c");
-        Directory.Delete(_silos.WitnessFolderOf("c"), recursive: true);
+        Directory.Delete(_silos.DurabilityMarkerFolderOf("c"), recursive: true);
         await _silos.StartAsync("c");
         await RunsAsync("c", ServiceState.Comparing);
         await UntilAsync(() => _silos["c"].Peers.Single().Status.Detail!.EndsWith("peer 1.", StringComparison.Ordinal), "only peer 1 is missing");
@@ -217,18 +219,18 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         ?? $"the silo runs no peer: {_silos.Joined(silo).Exception?.InnerException?.ToString() ?? _silos[silo].Gateway.Notice}";
 
     /// <summary>
-    /// Determines whether all peers are quiesced, which means that the others have seen all of this peer's writes, and
-    /// whether the silo's durability marker is current.
+    /// Determines whether the silo's durability marker is current and all peers are idle (quiesced), which means that
+    /// the other peers have seen all writes of the silo's peer.
     /// </summary>
     private bool IsRemembered(string silo)
     {
         ReplicaStatus[] all = [.. SilosInMemory.Ids.SelectMany(id => _silos[id].Peers).Select(peer => peer.Status)];
         return all.Length == SilosInMemory.Ids.Length && all.All(peer => peer.IsQuiesced) && all.Select(peer => peer.LastIndex).Distinct().Count() == 1
-            && new WitnessFile(_silos.WitnessFolderOf(silo), Guid.Parse(Path.GetFileName(FileOf(silo)))).Read() is { } file
+            && new DurabilityMarkerFile(_silos.DurabilityMarkerFolderOf(silo), Guid.Parse(Path.GetFileName(FileOf(silo)))).Read() is { } file
             && file.Mark.Epoch == _silos[silo].Peers.Single().Status.Epoch && file.Mark.WriteSeq > 0;
     }
 
-    private string FileOf(string silo) => Directory.GetFiles(_silos.WitnessFolderOf(silo)).Single(file => !Path.HasExtension(file));
+    private string FileOf(string silo) => Directory.GetFiles(_silos.DurabilityMarkerFolderOf(silo)).Single(file => !Path.HasExtension(file));
 
     private string? ReadFile(string silo) => File.ReadAllText(FileOf(silo));
 
@@ -239,27 +241,27 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         for (int i = 0; i < 8; i++)
         {
             key = $"key-{_puts++}";
-            using var patience = new CancellationTokenSource(Patience);
-            CommandAnswer answer;
+            using var timeout = new CancellationTokenSource(WaitTimeout);
+            CommandAnswer response;
             do
             {
-                answer = await _silos[silo].Gateway.ExecuteAsync(
-                    new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, patience.Token);
+                response = await _silos[silo].Gateway.ExecuteAsync(
+                    new Command { PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(key) } }, timeout.Token);
             }
-            while (answer.Result.Error != ErrorCode.Ok);
+            while (response.Result.Error != ErrorCode.Ok);
         }
         return key;
     }
 
     private async Task<string?> GetAsync(string silo, string key)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         while (true)
         {
-            QueryAnswer answer = await _silos[silo].Gateway.QueryAsync(
-                new Query { GetConfig = new GetConfig { Key = key } }, patience.Token);
-            if (answer.Error == ErrorCode.Ok)
-                return answer.Entries.Single().Value.ToStringUtf8();
+            QueryAnswer response = await _silos[silo].Gateway.QueryAsync(
+                new Query { GetConfig = new GetConfig { Key = key } }, timeout.Token);
+            if (response.Error == ErrorCode.Ok)
+                return response.Entries.Single().Value.ToStringUtf8();
         }
     }
 
@@ -282,7 +284,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         long startedAt = TimeProvider.System.GetTimestamp();
         while (!condition())
         {
-            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < Patience, $"Timed out waiting until {what()}.");
+            Assert.True(TimeProvider.System.GetElapsedTime(startedAt) < WaitTimeout, $"Timed out waiting until {what()}.");
             await Task.Delay(10);
         }
     }

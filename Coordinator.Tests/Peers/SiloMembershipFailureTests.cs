@@ -17,7 +17,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_leader_silo_that_crashes_before_requesting_the_peer_leaves_nothing_behind()
+    public async Task A_leader_silo_that_crashes_before_asking_another_silo_to_create_a_peer_leaves_nothing_behind()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Task? killed = null;
@@ -124,7 +124,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
         (string leader, _) = await LeaderAndOtherAsync();
         foreach (string silo in (string[])["d", "e"])
         {
-            ForwardedAnswer made = await Silos[silo].AnswerAsync(Make(4), CancellationToken.None);
+            ForwardedAnswer made = await Silos[silo].RespondAsync(Make(4), CancellationToken.None);
             Assert.Equal((ErrorCode.Ok, 4L), (made.PeerMade.Error, made.PeerMade.PeerId));
         }
 
@@ -137,7 +137,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     [Fact]
     public async Task A_late_request_from_an_earlier_leader_creates_a_non_member_peer_that_is_cleaned_up()
     {
-        ForwardedAnswer late = await Silos["d"].AnswerAsync(Make(2), CancellationToken.None);
+        ForwardedAnswer late = await Silos["d"].RespondAsync(Make(2), CancellationToken.None);
         Assert.Equal((ErrorCode.Ok, 2L), (late.PeerMade.Error, late.PeerMade.PeerId));
 
         await UntilNothingIsStoredAsync("d");
@@ -151,13 +151,13 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     {
         ForwardedRequest foreign = Make(4);
         foreign.MakePeer.ClusterId = ByteString.CopyFrom(Guid.NewGuid().ToByteArray());
-        ForwardedAnswer refused = await Silos["d"].AnswerAsync(foreign, CancellationToken.None);
-        Assert.Equal(ErrorCode.SiloUnreachable, refused.PeerMade.Error);
+        ForwardedAnswer rejected = await Silos["d"].RespondAsync(foreign, CancellationToken.None);
+        Assert.Equal(ErrorCode.SiloUnreachable, rejected.PeerMade.Error);
         Assert.Empty(await StoredPeersAsync("d"));
     }
 
     [Fact]
-    public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_one()
+    public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_learner()
     {
         (_, string other) = await LeaderAndOtherAsync();
         Assert.Equal(4, await AddAsync(other, "d", nonce: _nonce, learner: true));
@@ -198,13 +198,13 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     /// <summary>
-    /// Stops a silo during a request. Its links are cut immediately, but the request handler cannot wait for the stop
-    /// to complete.
+    /// Stops a silo during a request. The silo is disconnected immediately, but the request handler cannot wait for the
+    /// stop to complete.
     /// </summary>
-    private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer answer)
+    private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer response)
     {
         killed ??= Silos.StopAsync(silo);
-        return answer;
+        return response;
     }
 
     private ForwardedRequest Make(long peer) => new()

@@ -10,7 +10,7 @@ public sealed class WatchPageSplitterTests
     private static readonly Position Here = new() { Index = 7 };
 
     [Fact]
-    public void A_page_that_fits_is_not_split()
+    public void A_batch_of_events_within_the_size_limit_is_not_split()
     {
         WatchPage page = Page(next: 9, (8, 1000), (8, 1000));
 
@@ -19,13 +19,13 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_page_is_split_when_it_exceeds_the_limit_by_one_byte()
+    public void A_batch_of_events_is_split_when_it_exceeds_the_size_limit_by_one_byte()
     {
         WatchPage fits = Page(next: 9, (8, 1000), (8, 0));
-        int room = WatchPageSplitter.PartBytesMax - fits.Events.Sum(told => told.CalculateSize() + 8);
+        int room = WatchPageSplitter.MaxPartBytes - fits.Events.Sum(reported => reported.CalculateSize() + 8);
         // Longer values have longer length prefixes in the value, the entry and the event.
         int value = room - 20;
-        while (Size(Page(next: 9, (8, 1000), (8, value))) < WatchPageSplitter.PartBytesMax)
+        while (Size(Page(next: 9, (8, 1000), (8, value))) < WatchPageSplitter.MaxPartBytes)
             value++;
 
         int[] parts = [.. new[] { value, value + 1 }
@@ -34,7 +34,7 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_larger_than_a_part_counts_as_delivered_with_its_last_part()
+    public void A_revision_that_is_split_into_parts_counts_as_delivered_only_with_its_last_part()
     {
         WatchPage[] parts = [.. WatchPageSplitter.Split(
             Page(next: 20, (10, 100), (11, 700_000), (11, 700_000), (11, 700_000), (12, 700_000)))];
@@ -46,24 +46,24 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_too_large_for_a_link_is_delivered_in_parts_with_each_key_once()
+    public void A_revision_too_large_for_one_message_between_silos_is_delivered_in_parts_with_each_key_once()
     {
         WatchPage whole = Page(next: 12, [.. Enumerable.Repeat((10L, 900_000), 12), (11, 10)]);
         var position = new WatchPosition(new Watch { Config = new WatchConfig { IsPrefix = true, FromRevision = 10, AfterKey = "" } });
-        List<string> told = [];
+        List<string> reported = [];
         for (int asked = 1; position.Next().Config.FromRevision < 12; asked++)
         {
             // Simulate what the other silo sends. Its replica always reads whole revisions.
-            WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutTold(Rest(position.Next().Config.FromRevision), position.Next())).First();
-            Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.PartBytesMax);
-            // An earlier version does not support positions within a revision and resends the whole revision.
-            WatchPage page = WatchPageSplitter.WithoutTold(asked == 5 ? Rest(10) : sent, position.Next());
+            WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(Rest(position.Next().Config.FromRevision), position.Next())).First();
+            Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.MaxPartBytes);
+            // A silo that runs an earlier version cannot resume within a revision and resends the whole revision.
+            WatchPage page = WatchPageSplitter.WithoutDelivered(asked == 5 ? Rest(10) : sent, position.Next());
             position.Advance(page);
             WatchPage[] parts = [.. WatchPageSplitter.Split(page)];
-            told.AddRange(parts.SelectMany(part => part.Events).Select(change => change.Entry.Key));
+            reported.AddRange(parts.SelectMany(part => part.Events).Select(change => change.Entry.Key));
             Assert.Equal(page.Continues, parts[^1].Continues);
         }
-        Assert.Equal(whole.Events.Select(change => change.Entry.Key), told);
+        Assert.Equal(whole.Events.Select(change => change.Entry.Key), reported);
 
         WatchPage Rest(long revision)
         {
@@ -74,7 +74,7 @@ public sealed class WatchPageSplitterTests
         }
     }
 
-    private static int Size(WatchPage page) => page.Events.Sum(told => told.CalculateSize() + 8);
+    private static int Size(WatchPage page) => page.Events.Sum(reported => reported.CalculateSize() + 8);
 
     private static WatchPage Page(long next, params (long Revision, int Bytes)[] events) => new()
     {
@@ -82,13 +82,13 @@ public sealed class WatchPageSplitterTests
         NextRevision = next,
         Events =
         {
-            events.Select((told, i) => new ConfigEvent
+            events.Select((reported, i) => new ConfigEvent
             {
                 Entry = new ConfigEntry
                 {
                     Key = $"k{i:00}",
-                    ModifyRevision = told.Revision,
-                    Value = ByteString.CopyFrom(new byte[told.Bytes]),
+                    ModifyRevision = reported.Revision,
+                    Value = ByteString.CopyFrom(new byte[reported.Bytes]),
                 },
             }),
         },

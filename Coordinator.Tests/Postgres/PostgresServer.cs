@@ -15,7 +15,7 @@ public sealed class PostgresServer : IAsyncLifetime
 {
     private const string UserName = "coordinator_tests";
     private const int PageBytes = 8192;
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(5);
 
     private static readonly string Password = RandomNumberGenerator.GetHexString(32);
 
@@ -24,7 +24,8 @@ public sealed class PostgresServer : IAsyncLifetime
     /// </summary>
     private static readonly Lazy<Task<string>> Template = new(MakeTemplateAsync);
 
-    // Silos distinguish servers by the system identifier that initdb generates, and copies of the template share it.
+    // Whether this server runs its own initdb. Silos distinguish servers by the system identifier that initdb
+    // generates, which all copies of the template share.
     private bool _isApart;
 
     /// <summary>The primary server if this server is a standby; otherwise, null.</summary>
@@ -122,7 +123,8 @@ public sealed class PostgresServer : IAsyncLifetime
     }
 
     /// <summary>
-    /// Drops a database and ends its sessions. A leftover database would be synced file by file after every kill.
+    /// Drops a database and ends its sessions. Otherwise, PostgreSQL would sync every file of the leftover database
+    /// each time the server restarts after being killed.
     /// </summary>
     public Task DropDatabaseAsync(string name) => ExecuteAsync($"DROP DATABASE {name} WITH (FORCE)");
 
@@ -142,14 +144,14 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task StartAsync(params string[] settings)
     {
         long started = Stopwatch.GetTimestamp();
-        while (_process is null or { HasExited: true } || !await AnswersAsync())
+        while (_process is null or { HasExited: true } || !await IsRespondingAsync())
         {
-            if (Stopwatch.GetElapsedTime(started) > Patience)
+            if (Stopwatch.GetElapsedTime(started) > WaitTimeout)
             {
                 throw new TimeoutException($"PostgreSQL in {_folder} does not start.");
             }
 
-            // After a kill, a new server exits immediately until the old backends have exited.
+            // After the server was killed, a new server exits immediately until the old backend processes have exited.
             if (_process is null or { HasExited: true })
             {
                 Launch(settings);
@@ -220,7 +222,9 @@ public sealed class PostgresServer : IAsyncLifetime
         await StartAsync();
     }
 
-    /// <summary>Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.</summary>
+    /// <summary>
+    /// Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.
+    /// </summary>
     public async Task WrapTransactionIdsAsync()
     {
         await RunAsync("vacuumdb", "--all", "--freeze", "--maintenance-db", ConnectionInfo("postgres"));
@@ -258,7 +262,8 @@ public sealed class PostgresServer : IAsyncLifetime
         string[] arguments =
         [
             "-D", DataFolder, "-k", _folder, "-c", "listen_addresses=", "-c", "logging_collector=on",
-            // These segments are files in the data directory, so a killed server leaves none in /dev/shm.
+            // Keep shared memory segments as files in the data directory, so that a killed server leaves nothing in
+            // /dev/shm.
             "-c", "dynamic_shared_memory_type=mmap",
             .. settings.SelectMany(setting => new[] { "-c", setting }),
         ];
@@ -283,7 +288,7 @@ public sealed class PostgresServer : IAsyncLifetime
         }
     }
 
-    private async Task<bool> AnswersAsync()
+    private async Task<bool> IsRespondingAsync()
     {
         try
         {

@@ -18,10 +18,10 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     private const int StartedEvent = 1021;
     private const int AdoptedEvent = 1022;
     private const int NotRestartedEvent = 1024;
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private readonly SiloHome _home;
-    private readonly CancellationTokenSource _timeout = new(Patience);
+    private readonly CancellationTokenSource _timeout = new(WaitTimeout);
 
     public SharedPostgresTests(DataFolder folder) => _home = folder.Home;
 
@@ -66,7 +66,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     [Fact]
-    public async Task A_silo_that_starts_while_the_last_one_stops_has_a_running_server()
+    public async Task A_silo_that_starts_while_the_last_silo_stops_gets_a_running_server()
     {
         PrivatePostgres last = Open();
         string address = await last.StartAsync(_timeout.Token);
@@ -201,7 +201,7 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     private PrivatePostgres Open(RecordedLog? log = null, string? folder = null) => new(
-        folder ?? _home.DataFolder, new PostgresOptions(null, "postgres", Patience), log ?? new RecordedLog(), TimeProvider.System);
+        folder ?? _home.DataFolder, new PostgresOptions(null, "postgres", WaitTimeout), log ?? new RecordedLog(), TimeProvider.System);
 
     private static int Count(RecordedLog log, int id) => log.Lines.Count(line => line.Id == id);
 

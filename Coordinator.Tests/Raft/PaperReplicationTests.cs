@@ -82,15 +82,15 @@ public sealed class PaperReplicationTests
     [InlineData(2, 2, false, 0)]
     [InlineData(1, 2, true, 1)]
     [InlineData(2, 3, true, 2)]
-    public void A_follower_rejects_entries_unless_it_has_the_preceding_entry(long term, long index, bool refused, long hint)
+    public void A_follower_rejects_entries_unless_it_has_the_preceding_entry(long term, long index, bool rejected, long hint)
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 2], [], []]);
 
         group[1].Raft.Step(Append(new Term(3), term, index));
-        Message answer = group[1].Work().Single(m => m.Type == MessageType.AppResp);
+        Message response = group[1].Work().Single(m => m.Type == MessageType.AppResp);
 
-        Assert.Equal(refused, answer.Reject);
-        Assert.Equal(hint, answer.RejectHint);
+        Assert.Equal(rejected, response.Reject);
+        Assert.Equal(hint, response.RejectHint);
     }
 
     [Theory]
@@ -110,7 +110,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_follower_never_commits_past_what_the_message_proves()
+    public void A_follower_never_commits_past_the_last_entry_that_is_known_to_match_the_leader()
     {
         RaftGroup group = RaftGroup.WithLogs([[1, 1, 1], [], []]);
 
@@ -133,7 +133,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void A_leader_counts_itself_only_after_its_own_write()
+    public void A_leader_counts_toward_the_quorum_only_after_its_own_write_completes()
     {
         RaftGroup group = new(1, o => o with { AsyncStorageWrites = true });
         RawNode raft = group[1].Raft;
@@ -206,7 +206,7 @@ public sealed class PaperReplicationTests
     }
 
     [Fact]
-    public void Stepping_the_same_message_twice_changes_nothing()
+    public void Delivering_the_same_message_twice_changes_nothing()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);

@@ -12,8 +12,8 @@ public sealed class CrowdedLeaderTests
     private static readonly ConfState Alone = new() { Voters = [new(1)] };
 
     /// <summary>
-    /// Regression test for rule 11. A session expired despite a timely keep-alive because another entry's timestamp was
-    /// proposed first.
+    /// A session must not expire if its keep-alive arrived in time. That could happen if the leader first proposed
+    /// another entry with a later timestamp (safety rule 11).
     /// </summary>
     [Fact]
     public void Timely_keep_alive_is_proposed_before_any_timestamp_that_could_expire_its_session()
@@ -44,7 +44,7 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void Batched_lease_renewals_are_proposed_before_any_timestamp_that_could_expire_them()
+    public void Queued_lease_renewals_are_proposed_before_any_timestamp_that_could_expire_their_leases()
     {
         var peer = new MachineUnderTest(Alone);
         peer.Elect(voter: 0);
@@ -54,7 +54,7 @@ public sealed class CrowdedLeaderTests
             [.. names.Select(name => MachineUnderTest.Ticket(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = 1_000_000 } }))];
         peer.Turn(machine => Array.ForEach(leases, machine.Submit));
         peer.WriteAll();
-        long[] ids = [.. leases.Select(lease => peer.Completed.Single(done => done.Ticket == lease).Answer.Result.Token)];
+        long[] ids = [.. leases.Select(lease => peer.Completed.Single(done => done.Ticket == lease).Response.Result.Token)];
         CommandTicket[] renewals =
             [.. names.Select((name, i) => MachineUnderTest.Ticket(new Command { RenewLease = new RenewLease { Name = name, LeaseId = ids[i] } }))];
 
@@ -70,13 +70,13 @@ public sealed class CrowdedLeaderTests
             afterUs: 400_000);
         peer.WriteAll();
 
-        Assert.All(renewals, renewal => Assert.Equal(Outcome.Done, peer.Completed.Single(done => done.Ticket == renewal).Answer.Result.Outcome));
+        Assert.All(renewals, renewal => Assert.Equal(Outcome.Done, peer.Completed.Single(done => done.Ticket == renewal).Response.Result.Outcome));
     }
 
     [Theory]
     [InlineData(600)]
     [InlineData(985)]
-    public void Release_is_proposed_even_when_puts_are_rejected_as_overloaded(int underWay)
+    public void Lock_release_is_proposed_even_when_configuration_writes_are_rejected_as_overloaded(int underWay)
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { UncommittedBytesMax = 1_000 });
         peer.Turn(machine => machine.Submit(Put(underWay)));
@@ -96,11 +96,14 @@ public sealed class CrowdedLeaderTests
         Assert.Empty(peer.Effects.KeptAlive);
         Assert.Equal(
             underWay == 600 ? [large] : [large, small],
-            peer.Completed.Where(done => done.Answer.Result.Error == ErrorCode.Overloaded).Select(done => done.Ticket));
+            peer.Completed.Where(done => done.Response.Result.Error == ErrorCode.Overloaded).Select(done => done.Ticket));
         Assert.DoesNotContain(peer.Completed, done => done.Ticket == release);
     }
 
-    /// <summary>The leader proposes nothing during a leadership transfer.</summary>
+    /// <summary>
+    /// The leader rejects all writes during a leadership transfer, so it must not start a transfer to a voter that is
+    /// far behind.
+    /// </summary>
     [Fact]
     public void Leadership_transfers_to_a_lagging_voter_only_after_it_catches_up()
     {
@@ -112,8 +115,8 @@ public sealed class CrowdedLeaderTests
             Acknowledge(peer, 2);
         }
         peer.Sent.Clear();
-        Refusals(peer, new PeerId(3), ticks: 40, out int refused);
-        Assert.Equal(0, refused);
+        Rejections(peer, new PeerId(3), ticks: 40, out int rejected);
+        Assert.Equal(0, rejected);
 
         Acknowledge(peer, 3);
         peer.Turn(machine => machine.TransferLeadership(new PeerId(3)));
@@ -121,19 +124,19 @@ public sealed class CrowdedLeaderTests
     }
 
     [Fact]
-    public void Writes_are_accepted_at_least_half_the_time_while_a_transfer_keeps_failing()
+    public void Writes_are_accepted_at_least_half_the_time_while_a_leadership_transfer_keeps_failing()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions());
         Acknowledge(peer, 3);
-        Refusals(peer, new PeerId(3), ticks: 100, out int refused);
-        Assert.InRange(refused, 1, 50);
+        Rejections(peer, new PeerId(3), ticks: 100, out int rejected);
+        Assert.InRange(rejected, 1, 50);
     }
 
     /// <summary>
-    /// Requests a transfer and submits a write on each tick, and counts the rejected writes. Voter 2 acknowledges each
-    /// write.
+    /// On each tick, requests a leadership transfer and submits a write, and counts the rejected writes. Voter 2
+    /// acknowledges each write.
     /// </summary>
-    private static void Refusals(MachineUnderTest peer, PeerId to, int ticks, out int refused)
+    private static void Rejections(MachineUnderTest peer, PeerId to, int ticks, out int rejected)
     {
         for (int i = 0; i < ticks; i++)
         {
@@ -143,11 +146,11 @@ public sealed class CrowdedLeaderTests
             Acknowledge(peer, 2);
         }
         Assert.True(peer.Machine.IsLeader);
-        refused = peer.Completed.Count(done => done.Answer.Result.Error == ErrorCode.NotLeader);
+        rejected = peer.Completed.Count(done => done.Response.Result.Error == ErrorCode.NotLeader);
     }
 
     private static long SessionOf(MachineUnderTest peer, CommandTicket created) =>
-        peer.Completed.Single(done => done.Ticket == created).Answer.Result.SessionId;
+        peer.Completed.Single(done => done.Ticket == created).Response.Result.SessionId;
 
     private static CommandTicket Create(long ttlUs) => MachineUnderTest.Ticket(new Command { CreateSession = new CreateSession { TtlUs = ttlUs } });
 

@@ -46,7 +46,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Missed_changes_are_delivered_by_any_replica_and_after_a_snapshot()
+    public void Job_changes_between_watch_requests_are_delivered_even_after_the_replica_installs_a_snapshot()
     {
         var position = new WatchPosition(Jobs(_a));
         WatchTicket first = _peer.Submit(position.Next());
@@ -116,7 +116,7 @@ public sealed class JobWatchTests
                 group.Put(session, job: $"job-{i}");
         }
         const int changes = 50_000;
-        int told = 0;
+        int reported = 0;
 
         TimeSpan spent = ThreadTime.Of(() =>
         {
@@ -124,16 +124,16 @@ public sealed class JobWatchTests
             {
                 long seen = group.Log.LastIndex;
                 group.Change(JobChange.Pause, $"job-{i % 1_000}");
-                told += sessions.Sum(session => group.Told(session, seen)!.Jobs.Count);
+                reported += sessions.Sum(session => group.Reported(session, seen)!.Jobs.Count);
             }
         });
 
-        Assert.Equal(2 * changes, told);
+        Assert.Equal(2 * changes, reported);
         Assert.True(spent < TimeSpan.FromSeconds(4), $"The lookups took {spent.TotalSeconds:f1} s of CPU time.");
     }
 
     [Fact]
-    public void Session_without_jobs_receives_an_empty_page_and_then_waits()
+    public void Job_watch_of_a_session_without_jobs_returns_an_empty_result_and_then_waits()
     {
         long idle = _peer.CreateSession();
         _peer.CatchUp();
@@ -145,7 +145,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Many_jobs_are_split_across_pages_without_duplicates()
+    public void Many_jobs_are_split_across_several_watch_responses_without_duplicates()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 300 });
         long session = peer.CreateSession();
@@ -157,15 +157,15 @@ public sealed class JobWatchTests
         var position = new WatchPosition(Jobs(session));
         WatchTicket first = peer.Submit(position.Next());
         peer.ConfirmRound();
-        List<string> told = [];
+        List<string> reported = [];
         for (WatchTicket ticket = first; !peer.Waits(ticket); ticket = peer.Submit(position.Next()))
         {
             WatchPage page = peer.PageOf(ticket);
             Assert.InRange(page.Jobs.Count, 1, 4);
-            told.AddRange(page.Jobs.Select(job => job.Name));
+            reported.AddRange(page.Jobs.Select(job => job.Name));
             position.Advance(page);
         }
-        Assert.Equal(names, told);
+        Assert.Equal(names, reported);
     }
 
     private static Watch Jobs(long session) => new() { Jobs = new ObserveJobs { SessionId = session } };

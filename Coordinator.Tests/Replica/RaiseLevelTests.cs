@@ -8,8 +8,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests when a leader raises the group's feature level, and how a server version that does not support the level
-/// behaves (rule 25).
+/// Tests when a leader raises the group's feature level, and how a server version that does not support the new level
+/// behaves (safety rule 25).
 /// </summary>
 public sealed class RaiseLevelTests
 {
@@ -40,24 +40,24 @@ public sealed class RaiseLevelTests
     }
 
     [Fact]
-    public void Raise_is_rejected_while_a_member_does_not_respond()
+    public void Feature_level_upgrade_is_rejected_while_a_member_does_not_respond()
     {
         MachineUnderTest peer = Leader(WithLearner);
         Hear(peer, New);
-        long patienceUs = new ReplicaOptions().ElectionTimeoutUs + 1;
+        long timeoutUs = new ReplicaOptions().ElectionTimeoutUs + 1;
         CommandTicket raise = Raise();
-        peer.Turn(machine => machine.Submit(raise), afterUs: patienceUs);
+        peer.Turn(machine => machine.Submit(raise), afterUs: timeoutUs);
         // A newly elected leader waits, because the member may still respond.
         Assert.Empty(peer.Completed);
-        peer.Turn(afterUs: patienceUs);
-        CommandAnswer refused = Assert.Single(peer.Completed).Answer;
-        Assert.Equal(ErrorCode.MemberNotUpgraded, refused.Result.Error);
-        Assert.Contains("Peer 2 (silo) is not responding", refused.Message, StringComparison.Ordinal);
+        peer.Turn(afterUs: timeoutUs);
+        CommandAnswer rejected = Assert.Single(peer.Completed).Response;
+        Assert.Equal(ErrorCode.MemberNotUpgraded, rejected.Result.Error);
+        Assert.Contains("Peer 2 (silo) is not responding", rejected.Message, StringComparison.Ordinal);
         Assert.Equal(0, RaisesIn(peer));
     }
 
     [Fact]
-    public void Level_reported_by_an_earlier_activation_is_ignored()
+    public void Feature_level_that_a_peer_reported_before_its_restart_is_ignored()
     {
         var peer = new MachineUnderTest(WithLearner, featureLevel: FeatureLevels.First);
         Hear(peer, New);
@@ -75,14 +75,15 @@ public sealed class RaiseLevelTests
         long last = peer.Machine.Raft.LastIndex;
         CommandTicket check = MachineUnderTest.Ticket(new Command { CheckState = new CheckState() });
         peer.Turn(machine => machine.Submit(check));
-        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.Single(peer.Completed).Answer.Result.Error);
+        Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.Single(peer.Completed).Response.Result.Error);
         Assert.Equal(last, peer.Machine.Raft.LastIndex);
     }
 
     [Fact]
-    public void Replica_stops_before_applying_a_raise_to_an_unsupported_level()
+    public void Replica_stops_instead_of_applying_an_upgrade_to_a_feature_level_that_it_does_not_support()
     {
-        // The silo was downgraded to the previous version while the raise was in flight.
+        // The silo was downgraded to the previous version while the feature level upgrade was in the log but not yet
+        // committed.
         var raise = new Entry(new Term(1), MachineUnderTest.FirstIndex, EntryType.Normal, Raise().Payload);
         var peer = new MachineUnderTest(
             new ConfState { Voters = [new(1), new(2)] }, OldProgram, FeatureLevels.First, stored: loaded => loaded with { Entries = [raise] });
@@ -102,8 +103,8 @@ public sealed class RaiseLevelTests
         });
         IsStopped(peer.Machine);
         Assert.Equal(applied, peer.Machine.State.AppliedIndex);
-        (CommandTicket ticket, CommandAnswer answer) = Assert.Single(peer.Completed);
-        Assert.Equal((after, ErrorCode.OutcomeUnknown), (ticket, answer.Result.Error));
+        (CommandTicket ticket, CommandAnswer response) = Assert.Single(peer.Completed);
+        Assert.Equal((after, ErrorCode.OutcomeUnknown), (ticket, response.Result.Error));
     }
 
     [Fact]
@@ -152,7 +153,7 @@ public sealed class RaiseLevelTests
         CommandTicket raise = Raise();
         peer.Turn(machine => machine.Submit(raise));
         peer.WriteAll();
-        return peer.Completed.Single(done => done.Ticket == raise).Answer;
+        return peer.Completed.Single(done => done.Ticket == raise).Response;
     }
 
     private static MachineUnderTest OldFollower() =>

@@ -5,11 +5,12 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests how a replica behaves after a write with an unknown outcome (rule 4).</summary>
+/// <summary>Tests how a replica behaves after a database write whose outcome is unknown (safety rule 4).</summary>
 public sealed class ReactivationTests
 {
-    // Another peer may have received the entry and may become the leader later. Only a different committed entry at
-    // the same index proves that the command did not take effect (Raft §5.4.2, figure 8).
+    // The command is missing from this peer's log, but another peer may have received it and may become the leader
+    // later. Only a different committed entry at the same index proves that the command did not take effect (Raft
+    // §5.4.2, figure 8).
     [Fact]
     public void Command_missing_from_the_log_of_the_new_leader_has_an_unknown_outcome()
     {
@@ -25,8 +26,8 @@ public sealed class ReactivationTests
         peer.LoseWrite(peer.Loaded(2, voted, new Entry(term, MachineUnderTest.FirstIndex, EntryType.Normal, default)));
         peer.Elect(voter: 3);
 
-        (CommandTicket _, CommandAnswer answer) = Assert.Single(peer.Completed, completed => completed.Ticket == ticket);
-        Assert.Equal(ErrorCode.OutcomeUnknown, answer.Result.Error);
+        (CommandTicket _, CommandAnswer response) = Assert.Single(peer.Completed, completed => completed.Ticket == ticket);
+        Assert.Equal(ErrorCode.OutcomeUnknown, response.Result.Error);
     }
 
     [Fact]

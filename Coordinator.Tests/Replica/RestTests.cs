@@ -5,7 +5,8 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests quiescence (rule 24): when a peer quiesces, what wakes it, and how the quiesced time is counted.
+/// Tests how an idle Raft group quiesces, that is, stops sending messages (safety rule 24). The tests cover when a peer
+/// quiesces, what wakes it, and how the idle period is added to log time.
 /// </summary>
 public sealed class RestTests
 {
@@ -16,16 +17,16 @@ public sealed class RestTests
     private static readonly PeerId Three = new(3);
 
     [Fact]
-    public void Leader_requests_quiescence_and_quiesces_when_all_followers_agree()
+    public void Idle_leader_stops_sending_messages_once_all_followers_agree_to_quiesce()
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
-        scene.Answer(Two, rests: true);
+        scene.Response(Two, rests: true);
         Assert.False(scene.Machine.IsQuiesced);
-        scene.Answer(Three, rests: false);
+        scene.Response(Three, rests: false);
         Assert.False(scene.Machine.IsQuiesced);
 
-        scene.Answer(Three, rests: true);
+        scene.Response(Three, rests: true);
         Assert.True(scene.Machine.IsQuiesced);
         Assert.True(scene.Machine.GetStatus() is { IsQuiesced: true, IsReady: true });
         scene.Peer.Turn(afterUs: AsleepUs);
@@ -79,7 +80,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void Read_after_quiescence_waits_for_a_quorum_and_an_epoch_check()
+    public void Read_on_a_quiesced_leader_is_not_served_until_the_leader_has_checked_its_storage_epoch()
     {
         Scene scene = Scene.OfSleepingLeader();
         scene.Peer.Turn(machine => machine.Submit(new QueryTicket(new Query { GetConfig = new GetConfig { Key = "k" } })), afterUs: AsleepUs);
@@ -104,12 +105,12 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void First_timestamp_after_quiescence_includes_the_quiesced_time()
+    public void First_log_timestamp_after_an_idle_period_includes_the_time_that_the_group_was_idle()
     {
         Scene scene = Scene.OfLeader();
         scene.Execute(new Command { PutConfig = new PutConfig { Key = "k" } });
         long before = scene.Machine.State.LogTimeUs;
-        scene.FallAsleep();
+        scene.WaitForQuiescence();
         scene.Peer.Turn(machine => machine.Submit(MachineUnderTest.Put("l")), afterUs: AsleepUs);
         scene.Tick(ticks: 3);
 
@@ -141,8 +142,8 @@ public sealed class RestTests
     public void Follower_agrees_to_quiesce_and_then_neither_campaigns_nor_queries_its_storage()
     {
         MachineUnderTest peer = SleepingFollower();
-        Envelope answer = peer.Sent.Last();
-        Assert.Equal((true, MessageType.HeartbeatResp, Three), (answer.AtRest, answer.Message.Type, answer.To));
+        Envelope response = peer.Sent.Last();
+        Assert.Equal((true, MessageType.HeartbeatResp, Three), (response.AtRest, response.Message.Type, response.To));
         peer.Sent.Clear();
 
         peer.Turn(afterUs: AsleepUs);
@@ -178,7 +179,14 @@ public sealed class RestTests
                 peer.Receive(Heartbeat(peer, peer.Machine.Raft.CommitIndex));
                 break;
             case "vote request":
-                peer.Receive(new Message { Type = MessageType.PreVote, From = Two, Term = peer.Machine.Raft.Term.Next, Index = 99, LogTerm = peer.Machine.Raft.Term });
+                peer.Receive(new Message
+                {
+                    Type = MessageType.PreVote,
+                    From = Two,
+                    Term = peer.Machine.Raft.Term.Next,
+                    Index = 99,
+                    LogTerm = peer.Machine.Raft.Term,
+                });
                 break;
             case "request":
                 peer.Turn(machine => machine.Submit(MachineUnderTest.Put("k")), afterUs: AsleepUs);
@@ -189,7 +197,8 @@ public sealed class RestTests
         }
 
         Assert.False(peer.Machine.IsQuiesced);
-        // Without this message from the follower, the leader would stay quiesced and send nothing.
+        // The follower must send a message to wake the leader, which would otherwise stay quiesced and send no
+        // heartbeats.
         Assert.Single(peer.Sent, sent => sent is { AtRest: false, Message: { Type: MessageType.HeartbeatResp, Context.IsEmpty: true } } && sent.To == Three);
         peer.Sent.Clear();
         for (int i = 0; i < Options.ElectionTicks - 1; i++)
@@ -291,7 +300,7 @@ public sealed class RestTests
 
         public ReplicaMachine Machine => Peer.Machine;
 
-        /// <summary>Gets a value indicating whether the latest heartbeats requested quiescence.</summary>
+        /// <summary>Whether the leader's latest heartbeats asked the followers to quiesce.</summary>
         public bool Asks { get; private set; }
 
         public PeerId Lagging { get; set; }
@@ -303,15 +312,15 @@ public sealed class RestTests
         public static Scene OfSleepingLeader()
         {
             Scene scene = OfLeader();
-            scene.FallAsleep();
+            scene.WaitForQuiescence();
             return scene;
         }
 
-        public void FallAsleep()
+        public void WaitForQuiescence()
         {
             Tick(until: () => Asks);
-            Answer(Two, rests: true);
-            Answer(Three, rests: true);
+            Response(Two, rests: true);
+            Response(Three, rests: true);
             Assert.True(Machine.IsQuiesced);
             Peer.Sent.Clear();
         }
@@ -329,7 +338,7 @@ public sealed class RestTests
             Tick(ticks: 3);
         }
 
-        public void Answer(PeerId from, bool rests) => Peer.Receive(
+        public void Response(PeerId from, bool rests) => Peer.Receive(
             new Message { Type = MessageType.HeartbeatResp, From = from, Term = Machine.Raft.Term }, atRest: rests);
 
         public void Tick(Func<bool> until)
@@ -360,7 +369,7 @@ public sealed class RestTests
         {
             if (Machine.Raft.GetStatus().Progress.FirstOrDefault(progress => progress.Peer == from).Match < Machine.Raft.LastIndex && from != Lagging)
                 Peer.Receive(new Message { Type = MessageType.AppResp, From = from, Term = Machine.Raft.Term, Index = Machine.Raft.LastIndex });
-            Answer(from, rests: false);
+            Response(from, rests: false);
             Peer.WriteAll();
         }
     }

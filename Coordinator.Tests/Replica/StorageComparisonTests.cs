@@ -7,7 +7,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests each clause of the storage comparison (rule 4) that a new activation performs before it participates.
+/// Tests each clause of safety rule 4: before a newly activated peer participates, it checks its storage for a rollback
+/// by comparing it with what the other peers have seen.
 /// </summary>
 public sealed class StorageComparisonTests
 {
@@ -26,16 +27,16 @@ public sealed class StorageComparisonTests
         peer.Turn();
         Assert.Equal([(2L, MessageType.StorageQuestion), (3L, MessageType.StorageQuestion)], Sent(peer));
         Ask(peer, 2, MessageType.PreVote);
-        Answer(peer, 2, StoredEpoch - 1, StoredWrite);
+        Response(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
         StorageWitness record = Assert.IsType<StorageWitness>(peer.Effects.RecordWitness);
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
         Assert.DoesNotContain(Sent(peer), sent => sent.Type != MessageType.StorageQuestion);
 
-        // Once its epoch is in the marker file, the peer participates and processes the messages that arrived in the
-        // meantime.
+        // Once its epoch is in the durability marker file, the peer participates and processes the messages that
+        // arrived in the meantime.
         peer.Turn(machine => machine.WitnessRecorded(record.Mark));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.WriteAll();
@@ -50,9 +51,9 @@ public sealed class StorageComparisonTests
             Sightings = [new PeerSighting(new PeerId(2), new StorageMark(MachineUnderTest.StorageIdOf(new PeerId(2)), 8, 77))],
         });
         Ask(peer, 2, MessageType.StorageQuestion, epoch: 9);
-        Envelope answer = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer);
-        Assert.Equal((9, 77L), (answer.ReceiverEpoch, answer.StorageAnswer!.WriteSeq));
-        Assert.Equal([1, 2, 3], answer.StorageAnswer.Voters.Select(voter => voter.Value));
+        Envelope response = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer);
+        Assert.Equal((9, 77L), (response.ReceiverEpoch, response.StorageAnswer!.WriteSeq));
+        Assert.Equal([1, 2, 3], response.StorageAnswer.Voters.Select(voter => voter.Value));
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
     }
 
@@ -63,16 +64,16 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.Receive(
             peer.From(new Message { Type = MessageType.HeartbeatResp, From = new PeerId(2) }) with { Epoch = 9, PromisedWriteSeq = 50 }));
         Ask(peer, 2, MessageType.StorageQuestion, epoch: 4);
-        StorageAnswer answer = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer).StorageAnswer!;
-        Assert.Equal((9, 50), (answer.Epoch, answer.WriteSeq));
+        StorageAnswer response = peer.Sent.Single(sent => sent.Message.Type == MessageType.StorageAnswer).StorageAnswer!;
+        Assert.Equal((9, 50), (response.Epoch, response.WriteSeq));
     }
 
     [Fact]
-    public void Missing_write_that_another_peer_has_seen_quarantines_the_peer_and_the_marker_keeps_the_verdict()
+    public void A_lost_write_that_another_peer_has_seen_quarantines_the_peer_even_after_a_restart()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 2, StoredEpoch, StoredWrite + 1);
+        Response(peer, 2, StoredEpoch, StoredWrite + 1);
         AssertWentBack(peer, "peer 2 has seen write 101");
         Assert.NotNull(peer.Effects.RecordWitness?.Verdict);
 
@@ -97,7 +98,7 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
         Assert.Null(peer.Effects.RecordWitness);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
@@ -115,16 +116,16 @@ public sealed class StorageComparisonTests
 
     [Theory]
     [MemberData(nameof(NotVouching))]
-    public void Without_a_matching_marker_all_voters_must_respond_and_a_new_timeline_alone_is_no_rollback(StorageWitness? file)
+    public void Without_a_matching_marker_the_peer_waits_for_all_voters_but_does_not_assume_a_rollback(StorageWitness? file)
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         for (int i = 0; i < 20; i++)
             peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Null(peer.Effects.RecordWitness);
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 2.", peer.Machine.Detail);
-        Answer(peer, 2, StoredEpoch - 1, StoredWrite);
+        Response(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -134,7 +135,7 @@ public sealed class StorageComparisonTests
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
         // Peer 3 left and peer 4 joined after the state that is stored here.
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 4.", peer.Machine.Detail);
@@ -147,8 +148,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 2, StoredEpoch + 4, StoredWrite);
-        Answer(peer, 3, 0, 0);
+        Response(peer, 2, StoredEpoch + 4, StoredWrite);
+        Response(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
         // The database may be temporarily unavailable.
         peer.Turn(machine => machine.EpochUnavailable(StoredEpoch));
@@ -158,23 +159,23 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Peer_that_becomes_reachable_later_is_queried_then()
+    public void A_peer_that_was_unreachable_is_queried_when_it_becomes_reachable()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Answer(peer, 3, 0, 0);
+        Response(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         peer.Turn(machine => machine.WitnessRecorded(Mark(StoredEpoch, StoredWrite)));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.Sent.Clear();
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((2L, MessageType.StorageQuestion), Sent(peer));
-        Answer(peer, 2, StoredEpoch, StoredWrite + 40);
+        Response(peer, 2, StoredEpoch, StoredWrite + 40);
         AssertWentBack(peer, "peer 2 has seen write 140");
     }
 
     [Fact]
-    public void Storage_without_membership_queries_the_first_sender_and_then_all_voters_in_its_response()
+    public void A_peer_with_blank_storage_queries_the_first_peer_that_contacts_it_and_then_all_voters()
     {
         MachineUnderTest peer = Blank();
         peer.Turn(afterUs: 10 * Options.ElectionTimeoutUs);
@@ -183,10 +184,10 @@ public sealed class StorageComparisonTests
 
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Equal([(2L, MessageType.StorageQuestion)], Sent(peer));
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.Equal((3L, MessageType.StorageQuestion), Sent(peer)[^1]);
         Assert.Null(peer.Effects.RecordWitness);
-        Answer(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -195,8 +196,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Blank();
         Ask(peer, 2, MessageType.Heartbeat);
-        Answer(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
-        Answer(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Response(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
         AssertWentBack(peer, "peer 3 has seen write 101");
     }
 
@@ -205,8 +206,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        peer.Turn(machine => machine.Receive(AnswerFrom(peer, 2, 0, 0) with { ReceiverEpoch = StoredEpoch - 1 }));
-        Answer(peer, 3, 0, 0);
+        peer.Turn(machine => machine.Receive(RespondFrom(peer, 2, 0, 0) with { ReceiverEpoch = StoredEpoch - 1 }));
+        Response(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
     }
 
@@ -226,7 +227,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Sightings_of_other_peers_are_stored_and_an_idle_group_still_writes_nothing()
+    public void Storage_positions_of_other_peers_are_stored_once_and_an_idle_group_then_writes_nothing()
     {
         MachineUnderTest peer = new(MachineUnderTest.ThreeVoters);
         Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9);
@@ -236,7 +237,7 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.WriteEnded(write.Epoch, WriteOutcome.Committed));
         for (int i = 0; i < 50; i++)
             Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9, afterUs: Options.LazyCommitUs / 4);
-        // This write promises nothing, so it does not cause the other peers to write either.
+        // No other peer depends on this write, so it does not cause the other peers to write either.
         Assert.Null(peer.TakeWrite());
         Assert.Equal(0, peer.Sent[^1].PromisedWriteSeq);
     }
@@ -244,7 +245,7 @@ public sealed class StorageComparisonTests
     private static StorageMark Mark(long epoch, long writeSeq) => new(MachineUnderTest.StorageIdOf(Self), epoch, writeSeq);
 
     /// <summary>
-    /// Creates a marker from the previous activation that records an earlier write than the latest one.
+    /// Creates a durability marker from the previous activation that records an earlier write than the latest one.
     /// </summary>
     private static StorageWitness File() => new(Mark(StoredEpoch - 1, StoredWrite - 10), Then);
 
@@ -288,11 +289,11 @@ public sealed class StorageComparisonTests
             { Epoch = epoch, PromisedWriteSeq = promised }),
             afterUs);
 
-    private static void Answer(
+    private static void Response(
         MachineUnderTest peer, long from, long epoch, long writeSeq, long appliedIndex = MachineUnderTest.FirstIndex - 1, params long[] voters) =>
-        peer.Turn(machine => machine.Receive(AnswerFrom(peer, from, epoch, writeSeq, appliedIndex, voters)));
+        peer.Turn(machine => machine.Receive(RespondFrom(peer, from, epoch, writeSeq, appliedIndex, voters)));
 
-    private static Envelope AnswerFrom(
+    private static Envelope RespondFrom(
         MachineUnderTest peer, long from, long epoch, long writeSeq, long appliedIndex = MachineUnderTest.FirstIndex - 1, params long[] voters) =>
         peer.From(new Message { Type = MessageType.StorageAnswer, From = new PeerId(from) }) with
         {

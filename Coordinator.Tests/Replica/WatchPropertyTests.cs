@@ -6,7 +6,7 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Runs watchers with random keys, prefixes, start revisions and page sizes on a replica that catches up through
+/// Runs watchers with random keys, prefixes, start revisions and batch sizes on a replica that catches up through log
 /// entries and snapshots. Each watcher must see the events of a simple reference list exactly once and in order.
 /// </summary>
 public sealed class WatchPropertyTests
@@ -16,19 +16,20 @@ public sealed class WatchPropertyTests
     [Fact]
     public void Every_watcher_sees_each_revision_once_and_in_order_or_receives_Compacted()
     {
-        int told = 0, compacted = 0, marks = 0;
+        int reported = 0, compacted = 0, marks = 0;
         TestSeeds.Run(1, 60, seed =>
         {
             var run = new Run(seed);
             for (int step = 0; step < Steps; step++)
                 run.Step();
             run.End();
-            told += run.Told;
+            reported += run.Reported;
             compacted += run.Compacted;
             marks += run.Marks;
         });
         // The runs prove nothing unless they exercise each case often enough.
-        Assert.True((told > 5_000 && compacted > 50 && marks > 500) || !TestSeeds.AreAll, $"{told} events delivered, {compacted} compactions, {marks} progress notifications");
+        Assert.True((reported > 5_000 && compacted > 50 && marks > 500)
+            || !TestSeeds.AreAll, $"{reported} events delivered, {compacted} compactions, {marks} progress notifications");
     }
 
     private sealed record Change(string Key, string? Before, string? After);
@@ -69,7 +70,7 @@ public sealed class WatchPropertyTests
             _peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = _random.Next(1, 600) });
         }
 
-        public int Told { get; private set; }
+        public int Reported { get; private set; }
 
         public int Compacted { get; private set; }
 
@@ -186,8 +187,8 @@ public sealed class WatchPropertyTests
             _peer.Turn(machine => machine.Forget(watcher.Ticket));
         }
 
-        // A watch that is ahead of the replica starts a read round. The leader confirms the round, but the replica
-        // must still catch up.
+        // A watch that is ahead of the replica starts a ReadIndex request. The leader confirms the request, but the
+        // replica must still catch up.
         private void ReadPages(bool mayBeCompacted)
         {
             if (_peer.Peer.Sent.Any(sent => sent.Message.Type == MessageType.ReadIndex))
@@ -211,8 +212,8 @@ public sealed class WatchPropertyTests
                 Compacted++;
                 watcher.Position = page.CompactedRevision + 1;
             }
-            // A replica that does not catch up with its read round in time returns NoQuorum. The watch continues
-            // when it is resubmitted.
+            // A replica that does not reach the confirmed read index in time returns NoQuorum. The watch continues when
+            // it is resubmitted.
             else if (page.Error != ErrorCode.NoQuorum)
             {
                 Assert.True(page.Error == ErrorCode.Ok, $"{Where(watcher)}: {page.Error}");
@@ -220,7 +221,7 @@ public sealed class WatchPropertyTests
                 Assert.Equal(
                     watcher.Position == 0 ? [] : Expected(watcher, watcher.Position, page.NextRevision),
                     page.Events.Select(Plain));
-                Told += page.Events.Count;
+                Reported += page.Events.Count;
                 Marks += page.Events.Count == 0 ? 1 : 0;
                 watcher.Position = page.NextRevision;
             }

@@ -3,7 +3,7 @@ using Coordinator.Replica;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests the events that a replica delivers to configuration watchers (rule 22).</summary>
+/// <summary>Tests the events that a replica delivers to configuration watchers (safety rule 22).</summary>
 public sealed class WatchTests
 {
     private readonly WatchedPeer _peer = new();
@@ -39,9 +39,9 @@ public sealed class WatchTests
         _peer.Put("a", "4");
         _peer.CatchUp();
 
-        WatchPage told = _peer.PageOf(next);
-        Assert.Equal(("4", 5L), (Assert.Single(told.Events).Entry.Value.ToStringUtf8(), told.NextRevision));
-        Assert.Equal((_peer.Group.AppliedIndex, 4L), (told.Position.Index, told.Position.Revision));
+        WatchPage reported = _peer.PageOf(next);
+        Assert.Equal(("4", 5L), (Assert.Single(reported.Events).Entry.Value.ToStringUtf8(), reported.NextRevision));
+        Assert.Equal((_peer.Group.AppliedIndex, 4L), (reported.Position.Index, reported.Position.Revision));
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class WatchTests
         Watch watch = WatchedPeer.Key("a", from: 2);
         watch.Config.WithPrevious = true;
 
-        ConfigEvent told = Assert.Single(_peer.PageOf(_peer.Submit(watch)).Events);
+        ConfigEvent reported = Assert.Single(_peer.PageOf(_peer.Submit(watch)).Events);
 
-        Assert.Equal(("a", 0L, 2L), (told.Entry.Key, told.Entry.Version, told.Entry.ModifyRevision));
-        Assert.Equal(("1", 1L), (told.Previous.Value.ToStringUtf8(), told.Previous.ModifyRevision));
+        Assert.Equal(("a", 0L, 2L), (reported.Entry.Key, reported.Entry.Version, reported.Entry.ModifyRevision));
+        Assert.Equal(("1", 1L), (reported.Previous.Value.ToStringUtf8(), reported.Previous.ModifyRevision));
     }
 
     [Theory]
@@ -66,7 +66,7 @@ public sealed class WatchTests
     [InlineData("a/b", true)]
     [InlineData("a/b/c", false)]
     [InlineData("b", false)]
-    public void Prefix_watch_receives_events_for_all_keys_with_that_prefix(string prefix, bool isTold)
+    public void Prefix_watch_receives_events_for_all_keys_with_that_prefix(string prefix, bool isReported)
     {
         WatchTicket other = _peer.Submit(WatchedPeer.Prefix("a/b", from: 1));
         WatchTicket ticket = _peer.Submit(WatchedPeer.Prefix(prefix, from: 1));
@@ -75,13 +75,13 @@ public sealed class WatchTests
         _peer.Put("a/b");
         _peer.CatchUp();
 
-        Assert.Equal(isTold, !_peer.Waits(ticket));
+        Assert.Equal(isReported, !_peer.Waits(ticket));
         Assert.True(_peer.Waits(key));
         Assert.False(_peer.Waits(other));
     }
 
     [Fact]
-    public void Watches_notified_in_the_same_turn_complete_in_submission_order()
+    public void Watches_that_are_notified_together_complete_in_submission_order()
     {
         var asked = new List<WatchTicket>();
         for (int i = 0; i < 40; i++)
@@ -147,7 +147,7 @@ public sealed class WatchTests
         _peer.CatchUp();
         Assert.True(_peer.Waits(ticket));
 
-        // The next entry compacts this revision and is applied in the same turn.
+        // The next log entry compacts this revision, and the replica applies both entries together.
         _peer.Put("a", "told");
         _peer.Commit(new Command { CompactConfig = new CompactConfig { Revision = 6 } });
         _peer.CatchUp();
@@ -160,7 +160,8 @@ public sealed class WatchTests
     [Fact]
     public void Waiting_watch_receives_events_that_are_compacted_immediately()
     {
-        // Exceed the history limit, first with many revisions in one turn and then with a single revision.
+        // Exceed the history size limit, first with many revisions that are applied together and then with a single
+        // revision.
         string large = new('v', 1024 * 1024);
         WatchTicket key = _peer.Submit(WatchedPeer.Key("a", from: 1));
         WatchTicket prefix = _peer.Submit(WatchedPeer.Prefix("large/", from: 1));
@@ -193,7 +194,7 @@ public sealed class WatchTests
         _peer.Put("a", "2");
         _peer.Install();
 
-        Assert.Equal(["1", "2"], _peer.PageOf(touched).Events.Select(told => told.Entry.Value.ToStringUtf8()));
+        Assert.Equal(["1", "2"], _peer.PageOf(touched).Events.Select(reported => reported.Entry.Value.ToStringUtf8()));
         Assert.True(_peer.Waits(untouched));
         _peer.Put("b");
         _peer.CatchUp();
@@ -246,7 +247,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Forgotten_watch_gets_no_response_and_does_not_count_toward_the_limit()
+    public void An_abandoned_watch_gets_no_response_and_does_not_count_toward_the_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchesMax = 2 });
         WatchTicket parked = peer.Submit(WatchedPeer.Key("a", from: 1));
@@ -275,7 +276,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Page_ends_after_the_revision_that_exceeds_the_byte_limit()
+    public void A_batch_of_events_ends_after_the_revision_that_exceeds_the_byte_limit()
     {
         var peer = new WatchedPeer(new ReplicaOptions { WatchPageBytes = 200 });
         for (int i = 0; i < 4; i++)
@@ -328,7 +329,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watch_with_a_seen_index_ahead_of_the_replica_waits_for_the_replica()
+    public void A_watch_waits_for_the_replica_if_the_client_has_seen_a_later_log_index()
     {
         _peer.Put("a", "1");
         Watch watch = WatchedPeer.Key("a", from: 1);
@@ -343,7 +344,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watch_with_a_seen_index_ahead_of_the_group_is_reported_as_a_rollback()
+    public void A_watch_reports_a_rollback_if_the_client_has_seen_a_log_index_that_the_group_lacks()
     {
         Watch watch = WatchedPeer.Key("a", from: 1);
         watch.SeenIndex = _peer.Group.AppliedIndex + 1;

@@ -7,8 +7,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A minimal in-memory group for testing the requests and responses of the client interfaces. An acquire of a held lock
-/// waits until it is abandoned, or fails immediately if it has no wait time.
+/// A minimal in-memory group for testing the requests and responses of the client interfaces. A request to acquire a
+/// held lock waits until its caller abandons it, or fails immediately if it has no wait time.
 /// </summary>
 internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 {
@@ -44,7 +44,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public Func<Query, Task<QueryAnswer>>? Querying { get; set; }
 
-    /// <summary>Provides the pages of a watch.</summary>
+    /// <summary>A callback that provides the batches of events for a watch.</summary>
     public Func<Watch, CancellationToken, IAsyncEnumerable<WatchPage>>? Watching { get; set; }
 
     public ConcurrentQueue<Watch> Watched { get; } = new();
@@ -66,13 +66,15 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
     /// </summary>
     public int? Survives { get; set; }
 
-    /// <summary>The end of the grace period that the status reports.</summary>
+    /// <summary>The time at which the grace period after a restore ends, as the status reports it.</summary>
     public DateTimeOffset? HeldBackUntil { get; set; }
 
-    /// <summary>Released once for each acquire that was abandoned while it waited.</summary>
+    /// <summary>
+    /// A semaphore that is released once for each acquire request that was abandoned while it waited.
+    /// </summary>
     public SemaphoreSlim Abandoned { get; } = new(0);
 
-    /// <summary>Released once for each acquire that has started to wait.</summary>
+    /// <summary>A semaphore that is released once for each acquire request that has started to wait.</summary>
     public SemaphoreSlim Waiting { get; } = new(0);
 
     public int Watchers => _watchers.Count;
@@ -85,7 +87,7 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
-        // These tests compare only the request and not the caller's identity.
+        // Clear the caller's identity, because these tests compare only the request itself.
         command.Identity = null;
         Proposed.Enqueue(command);
         if (Executing is not null)
@@ -111,9 +113,9 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
             return Querying(query).WaitAsync(abandoned);
         lock (_lock)
         {
-            QueryAnswer answer = new() { Position = Here() };
-            Ask(query, answer);
-            return Task.FromResult(answer);
+            QueryAnswer response = new() { Position = Here() };
+            Ask(query, response);
+            return Task.FromResult(response);
         }
     }
 
@@ -250,43 +252,43 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
         return new CommandResult { Outcome = Outcome.Done, Revision = _revision, Version = entry.Version };
     }
 
-    private void Ask(Query query, QueryAnswer answer)
+    private void Ask(Query query, QueryAnswer response)
     {
         switch (query.QueryCase)
         {
             case Query.QueryOneofCase.GetConfig when _config.TryGetValue(query.GetConfig.Key, out ConfigEntry? entry):
-                answer.Entries.Add(entry);
+                response.Entries.Add(entry);
                 break;
             case Query.QueryOneofCase.GetConfig:
-                answer.Error = ErrorCode.KeyNotFound;
+                response.Error = ErrorCode.KeyNotFound;
                 break;
             case Query.QueryOneofCase.ListConfig:
-                answer.Entries.AddRange(_config.Values
+                response.Entries.AddRange(_config.Values
                     .Where(e => e.Key.StartsWith(query.ListConfig.Prefix, StringComparison.Ordinal)
                         && string.CompareOrdinal(e.Key, query.ListConfig.AfterKey) > 0)
                     .Take(query.ListConfig.Limit == 0 ? 1000 : query.ListConfig.Limit));
-                answer.More = answer.Entries.Count == query.ListConfig.Limit;
+                response.More = response.Entries.Count == query.ListConfig.Limit;
                 break;
             case Query.QueryOneofCase.GetLock when _locks.TryGetValue(query.GetLock.Name, out LockInfo? info):
-                answer.Locks.Add(info);
+                response.Locks.Add(info);
                 break;
             case Query.QueryOneofCase.GetLock:
-                answer.Error = ErrorCode.LockNotFound;
+                response.Error = ErrorCode.LockNotFound;
                 break;
             case Query.QueryOneofCase.ListLocks:
-                answer.Locks.AddRange(_locks.Values);
+                response.Locks.AddRange(_locks.Values);
                 break;
             case Query.QueryOneofCase.GetSession when _sessions.TryGetValue(query.GetSession.SessionId, out SessionInfo? one):
-                answer.Sessions.Add(one);
+                response.Sessions.Add(one);
                 break;
             case Query.QueryOneofCase.GetSession:
-                answer.Error = ErrorCode.SessionNotFound;
+                response.Error = ErrorCode.SessionNotFound;
                 break;
             case Query.QueryOneofCase.GetAccessPolicy:
-                answer.AccessPolicy = new AccessPolicy();
+                response.AccessPolicy = new AccessPolicy();
                 break;
             default:
-                answer.Sessions.AddRange(_sessions.Values);
+                response.Sessions.AddRange(_sessions.Values);
                 break;
         }
     }

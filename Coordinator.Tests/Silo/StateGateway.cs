@@ -8,8 +8,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A gateway to a group that consists only of a state machine. Commands and queries complete immediately, and waits
-/// never end.
+/// A gateway to a fake group that consists only of a state machine, without Raft or storage. Commands and queries
+/// complete immediately, and requests that wait for a lock are never completed.
 /// </summary>
 internal sealed class StateGateway(StateSettings? settings = null) : GroupGateway
 {
@@ -63,9 +63,9 @@ internal sealed class StateGateway(StateSettings? settings = null) : GroupGatewa
 
     public override async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)
     {
-        QueryAnswer answer = await QueryAsync(
+        QueryAnswer response = await QueryAsync(
             new Query { Identity = who, CheckAccess = new CheckAccess { Permission = permission } }, abandoned);
-        return answer.Error == ErrorCode.Ok ? null : answer;
+        return response.Error == ErrorCode.Ok ? null : response;
     }
 
     public override async IAsyncEnumerable<WatchPage> WatchAsync(Watch watch, [EnumeratorCancellation] CancellationToken abandoned)

@@ -5,10 +5,12 @@ using Google.Protobuf.Collections;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests the history of past grants, which shows operators which session held a resource and when.</summary>
+/// <summary>
+/// Tests the history of past lock holders, which shows operators which session held a resource and when.
+/// </summary>
 public sealed class EndedHoldingTests
 {
-    /// <summary>2026-12-22 02:13 UTC.</summary>
+    /// <summary>The time 2026-12-22 02:13 UTC, in Unix milliseconds.</summary>
     private const long Night = 1_797_905_580_000;
     private const long Minute = 60_000;
 
@@ -39,7 +41,8 @@ public sealed class EndedHoldingTests
                 ("over", HoldingEnd.MaxHold), ("released", HoldingEnd.Released)],
             past.Values.Select(holding => (holding.Name, holding.End)).Order());
         Assert.All(past.Values, holding => Assert.Equal((Night, Night + Minute), (holding.FromUnixMs, holding.ToUnixMs)));
-        Assert.Equal((worker, "worker-3/812", "label", "ops"), (past["forced"].SessionId, past["forced"].SessionMetadata, past["forced"].Label, past["forced"].EndedBy));
+        Assert.Equal((worker, "worker-3/812", "label", "ops"),
+            (past["forced"].SessionId, past["forced"].SessionMetadata, past["forced"].Label, past["forced"].EndedBy));
         Assert.Equal((0L, "import", lease), (past["lease"].SessionId, past["lease"].Label, past["lease"].Token));
     }
 
@@ -76,7 +79,10 @@ public sealed class EndedHoldingTests
         QueryAnswer page;
         do
         {
-            page = _group.State.Query(new Query { ListPastHoldings = new ListPastHoldings { Limit = 2, BeforeNumber = names.Count == 0 ? 0 : 6 - names.Count } });
+            page = _group.State.Query(new Query
+            {
+                ListPastHoldings = new ListPastHoldings { Limit = 2, BeforeNumber = names.Count == 0 ? 0 : 6 - names.Count },
+            });
             names.AddRange(page.PastHoldings.Select(holding => holding.Name));
         }
         while (page.More);
@@ -84,7 +90,7 @@ public sealed class EndedHoldingTests
     }
 
     [Fact]
-    public void Short_grants_never_evict_long_grants_from_the_history()
+    public void Briefly_held_locks_never_evict_long_held_locks_from_the_history()
     {
         long session = _group.Create(ttl: 600 * Group.Second);
         HoldAndRelease(session, "long", stamp: _group.State.LogTimeUs + Group.Second);
@@ -95,7 +101,8 @@ public sealed class EndedHoldingTests
         Assert.InRange(_group.State.Holdings.Ended.Short.Count, EndedHoldings.ShortKept, EndedHoldings.ShortKept + EndedList.BlockSize);
         Assert.Equal("long", Assert.Single(Past(new ListPastHoldings { Prefix = "lo" })).Name);
 
-        // A replica that is loaded from a snapshot must evict the same records at the same entry.
+        // A replica that is loaded from a snapshot must evict the same history records at the same log entry as the
+        // original.
         Group copy = _group.Copy();
         for (int i = 0; i <= EndedList.BlockSize; i++)
         {
@@ -130,7 +137,7 @@ public sealed class EndedHoldingTests
                 EndedBy = "",
             });
         }
-        Assert.InRange(list.Count * 1001L, EndedList.LengthMax - (EndedList.BlockSize * 1001L), EndedList.LengthMax);
+        Assert.InRange(list.Count * 1001L, EndedList.MaxLength - (EndedList.BlockSize * 1001L), EndedList.MaxLength);
     }
 
     [Fact]
@@ -163,7 +170,8 @@ public sealed class EndedHoldingTests
         foreach (Group group in groups.Length == 0 ? [_group] : groups)
         {
             group.Apply(new Command { SessionId = session, AcquireLock = new AcquireLock { Name = name }, UnixMs = _unixMs });
-            Assert.Equal(Outcome.Released, group.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = name }, UnixMs = _unixMs }, stamp).Result.Outcome);
+            Assert.Equal(Outcome.Released,
+                group.Apply(new Command { SessionId = session, ReleaseLock = new ReleaseLock { Name = name }, UnixMs = _unixMs }, stamp).Result.Outcome);
         }
     }
 

@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests that the effect of an entry depends on the replicated feature level and never on the software version (rule
-/// 25).
+/// Tests that the effect of a log entry depends on the group's replicated feature level and never on the software
+/// version (safety rule 25).
 /// </summary>
 public sealed class FeatureLevelTests
 {
@@ -15,9 +15,9 @@ public sealed class FeatureLevelTests
     {
         Group known = AtLevel(FeatureLevels.First);
         Group unknown = AtLevel(FeatureLevels.First);
-        Group.IsRefused(known.Apply(Check()), ErrorCode.InvalidRequest);
+        Group.IsRejected(known.Apply(Check()), ErrorCode.InvalidRequest);
         // An older version skips the operation as an unknown field, so it sees an empty command.
-        Group.IsRefused(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
+        Group.IsRejected(unknown.Apply(new Command()), ErrorCode.InvalidRequest);
         Assert.Equal(unknown.Snapshot(), known.Snapshot());
     }
 
@@ -30,7 +30,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void The_feature_level_never_decreases_and_is_part_of_the_snapshot_and_the_hash()
+    public void The_feature_level_is_part_of_the_replicated_state_and_never_decreases()
     {
         Group raised = AtLevel(FeatureLevels.First);
         Group same = AtLevel(FeatureLevels.First);
@@ -45,7 +45,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void The_contents_of_a_state_check_affect_the_hash()
+    public void The_fields_of_a_CheckState_command_affect_the_state_hash()
     {
         Group one = AtLevel(FeatureLevels.StateHashInLog);
         Group other = AtLevel(FeatureLevels.StateHashInLog);
@@ -55,7 +55,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
-    public void Below_the_quota_level_a_policy_is_stored_without_quotas_and_keys_have_no_owner()
+    public void Quotas_in_a_policy_are_ignored_below_the_feature_level_that_introduces_them()
     {
         Group late = AtLevel(FeatureLevels.AccessRights), early = AtLevel(FeatureLevels.AccessRights);
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Keys } } });
@@ -67,8 +67,8 @@ public sealed class FeatureLevelTests
         Assert.Equal(ErrorCode.Ok, late.Apply(write).Result.Error);
         early.Apply(write);
 
-        // The snapshot must be identical to that of a version without quotas. A level's fields are written only once
-        // the level is reached.
+        // The snapshot must be identical to one from a version without quotas. Fields that a feature level introduces
+        // are written only after the group has reached that level.
         Assert.Equal(early.Snapshot(), late.Snapshot());
         Assert.Equal(late.State.ContentsHash(), late.Copy().State.ContentsHash());
         late.Apply(Raise(FeatureLevels.Quotas));
@@ -97,7 +97,7 @@ public sealed class FeatureLevelTests
     {
         Command put = PutPolicy(new AccessQuota { Everybody = true, Limits = { new QuotaLimit { Kind = QuotaKind.Jobs } } });
         Assert.Equal(FeatureLevels.Jobs, FeatureLevels.Required(put));
-        Group.IsRefused(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
+        Group.IsRejected(AtLevel(FeatureLevels.Jobs - 1).Apply(put), ErrorCode.InvalidRequest);
         Assert.Equal(ErrorCode.Ok, AtLevel(FeatureLevels.Jobs).Apply(put).Result.Error);
         Assert.Equal(QuotaKind.Jobs, put.PutAccessPolicy.Policy.Quotas[0].Limits[0].Kind);
     }
@@ -122,7 +122,7 @@ public sealed class FeatureLevelTests
     [InlineData(-1)]
     public void A_feature_level_below_the_first_is_rejected(int level)
     {
-        Group.IsRefused(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
+        Group.IsRejected(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
         Assert.Throws<ArgumentOutOfRangeException>(() => AtLevel(level));
     }
 

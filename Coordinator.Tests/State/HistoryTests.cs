@@ -52,14 +52,15 @@ public sealed class HistoryTests
         Assert.Equal(("3", "4"), (ValueAt("a", 3), ValueAt("a", 4)));
         QueryAnswer below = Get("a", 2);
         Assert.Equal((ErrorCode.Compacted, 3L), (below.Error, below.CompactedRevision));
-        Group.IsRefused(Compact(3), ErrorCode.Compacted);
-        Group.IsRefused(Compact(6), ErrorCode.RevisionInFuture);
+        Group.IsRejected(Compact(3), ErrorCode.Compacted);
+        Group.IsRejected(Compact(6), ErrorCode.RevisionInFuture);
         Assert.Equal(ErrorCode.Compacted, _group.State.ReadEvents("a", false, 3, 1000).Error);
         Assert.Equal(2, _group.State.ReadEvents("a", false, 4, 1000).Revisions.Count);
     }
 
     /// <summary>
-    /// A rollback or the end of a session can change more keys in one entry than a normal entry cleans up.
+    /// A rollback or the end of a session can add more history records in one log entry than a log entry normally
+    /// cleans up. The backlog must still stay bounded.
     /// </summary>
     [Fact]
     public void History_cleanup_keeps_up_with_large_revisions()
@@ -178,26 +179,26 @@ public sealed class HistoryTests
         Assert.Equal(("1", "1", null, "2"), (ValueAt("p/a", 8), ValueAt("p/b", 8), ValueAt("p/c", 8), ValueAt("q", 8)));
         Assert.Equal((3L, 1L), (Get("p/a", 0).Entries[0].Version, Get("p/b", 0).Entries[0].Version));
         Assert.Equal(8, RollBack("p/", 3).Result.Revision);
-        Group.IsRefused(RollBack("", 9), ErrorCode.RevisionInFuture);
+        Group.IsRejected(RollBack("", 9), ErrorCode.RevisionInFuture);
         Compact(4);
-        Group.IsRefused(RollBack("", 3), ErrorCode.Compacted);
+        Group.IsRejected(RollBack("", 3), ErrorCode.Compacted);
     }
 
     [Fact]
-    public void A_rollback_is_limited_in_the_number_of_keys_it_changes()
+    public void A_rollback_that_would_change_too_many_keys_is_rejected()
     {
         var group = new Group(new StateSettings { KeysPerRevision = 2 });
         foreach (string key in (string[])["0", "a", "b", "c"])
             group.Put(key, "1");
 
-        Group.IsRefused(
+        Group.IsRejected(
             group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 1 } }), ErrorCode.TooManyKeys);
         Assert.Equal(
             5, group.Apply(new Command { RollBackConfig = new RollBackConfig { Revision = 2 } }).Result.Revision);
     }
 
     [Fact]
-    public void Keys_bound_to_a_session_are_deleted_in_key_order_in_one_revision_when_it_ends()
+    public void Keys_bound_to_a_session_are_deleted_in_one_revision_when_the_session_ends()
     {
         long session = _group.Create(ttl: Group.Second, stamp: 1);
         foreach (string key in (string[])["b", "a", "c"])
@@ -237,14 +238,14 @@ public sealed class HistoryTests
         long session = group.Create();
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "a").Result.Error);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
-        Group.IsRefused(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
+        Group.IsRejected(Bind(group, session, "c"), ErrorCode.TooManyBoundKeys);
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "b").Result.Error);
         group.Put("a", "free");
         Assert.Equal(ErrorCode.Ok, Bind(group, session, "c").Result.Error);
     }
 
     [Fact]
-    public void Event_pages_contain_whole_revisions_and_the_next_revision_to_read()
+    public void Each_batch_of_change_events_contains_whole_revisions_and_the_next_revision_to_read()
     {
         var big = new Transaction();
         for (int i = 0; i < 100; i++)
@@ -253,9 +254,9 @@ public sealed class HistoryTests
         _group.Apply(new Command { Transaction = big });
         _group.Put("other", "1");
 
-        ConfigEventPage first = _group.State.ReadEvents("k/", isPrefix: true, 1, bytesMax: 1);
-        ConfigEventPage second = _group.State.ReadEvents("k/", isPrefix: true, first.NextRevision, bytesMax: 1);
-        ConfigEventPage rest = _group.State.ReadEvents("k/", isPrefix: true, second.NextRevision, bytesMax: 1);
+        ConfigEventPage first = _group.State.ReadEvents("k/", isPrefix: true, 1, maxBytes: 1);
+        ConfigEventPage second = _group.State.ReadEvents("k/", isPrefix: true, first.NextRevision, maxBytes: 1);
+        ConfigEventPage rest = _group.State.ReadEvents("k/", isPrefix: true, second.NextRevision, maxBytes: 1);
 
         Assert.Equal((1, 2L), (Assert.Single(first.Revisions).Events.Count, first.NextRevision));
         Assert.Equal((100, 3L), (Assert.Single(second.Revisions).Events.Count, second.NextRevision));

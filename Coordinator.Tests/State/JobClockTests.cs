@@ -4,15 +4,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests jobs with wrong or skewed clocks. A wrong clock must not block runs after it is corrected, and must never
-/// start a run twice.
+/// Tests scheduled jobs with wrong or skewed clocks. A wrong clock must not block runs after it is corrected, and must
+/// never cause a run to start twice.
 /// </summary>
 public sealed class JobClockTests
 {
     private const long Hour = 3_600_000;
     private const long Day = 24 * Hour;
 
-    /// <summary>A due time at 02:00.</summary>
+    /// <summary>A job's due time at 02:00 UTC, in Unix milliseconds.</summary>
     private const long Due = (100 * Day) + (2 * Hour);
 
     private readonly JobGroup _jobs = new() { NowMs = Due + 200 };
@@ -38,7 +38,7 @@ public sealed class JobClockTests
 
         jobs.NowMs += 900;
         Assert.Equal(ErrorCode.Ok, jobs.Put(b, once: true, due: Due).Result.Error);
-        Group.IsRefused(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
+        Group.IsRejected(jobs.Start(b, Due), ErrorCode.RunAlreadyStarted);
     }
 
     [Theory]
@@ -74,12 +74,12 @@ public sealed class JobClockTests
         {
             jobs.Run(instance, Due);
             jobs.End(instance, RunOutcome.Succeeded);
-            Group.IsRefused(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(jobs.Start(instance, Due), ErrorCode.RunAlreadyStarted);
             if (what is "new" or "resumed")
                 continue;
             // A run that started under the wrong clock is not started again.
             jobs.NowMs = ahead;
-            Group.IsRefused(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(jobs.Start(instance, ahead), ErrorCode.RunAlreadyStarted);
         }
     }
 
@@ -99,7 +99,7 @@ public sealed class JobClockTests
 
         _jobs.NowMs = Due + 100_500;
         for (int i = 1; i <= 100; i++)
-            Group.IsRefused(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
+            Group.IsRejected(_jobs.Start(instance, Due + (i * 1_000)), ErrorCode.RunAlreadyStarted);
         _jobs.Run(instance, Due + 101_000);
     }
 
@@ -126,7 +126,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void StartedTimes_keeps_all_started_times_and_leaves_the_widest_gaps_free()
+    public void StartedTimes_remembers_every_started_time_when_it_merges_ranges_to_stay_within_its_limit()
     {
         var started = new StartedTimes();
         var added = new HashSet<long>();
@@ -136,7 +136,7 @@ public sealed class JobClockTests
             long ms = (random.Next(1, 4) * 1_000_000) + random.Next(1_000);
             started.Add(ms);
             added.Add(ms);
-            Assert.InRange(started.Ranges.Count, 1, StartedTimes.RangesMax);
+            Assert.InRange(started.Ranges.Count, 1, StartedTimes.MaxRanges);
             Assert.All(added, one => Assert.Equal(one, started.LastUpTo(one)));
             Assert.DoesNotContain(started.FirstFree(ms), added);
         }

@@ -9,7 +9,7 @@ namespace Coordinator.Tests.State;
 /// </summary>
 public sealed class LateJobTests
 {
-    private const long Patience = LateJobs.PatienceMs;
+    private const long WaitTimeout = LateJobs.TimeoutMs;
 
     private readonly JobGroup _jobs = new();
 
@@ -22,7 +22,7 @@ public sealed class LateJobTests
     {
         long session = _jobs.Create();
         _jobs.Put(session, once: once);
-        _jobs.NowMs += 1 + Patience;
+        _jobs.NowMs += 1 + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
@@ -41,7 +41,7 @@ public sealed class LateJobTests
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
     [InlineData(RunOutcome.Lost)]
-    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_it_is_resumed(RunOutcome outcome)
+    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_the_job_is_resumed(RunOutcome outcome)
     {
         long session = _jobs.Follow();
         RunAndEnd(session, outcome);
@@ -64,7 +64,7 @@ public sealed class LateJobTests
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
         _jobs.End(session, RunOutcome.Failed, retryAfter: DelayMs * 1000);
-        _jobs.NowMs += DelayMs + Patience;
+        _jobs.NowMs += DelayMs + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
@@ -92,19 +92,20 @@ public sealed class LateJobTests
     }
 
     [Fact]
-    public void A_long_run_makes_the_job_late_after_the_next_due_time_until_the_run_ends()
+    public void A_job_is_late_while_a_long_run_delays_the_next_scheduled_run()
     {
         long session = _jobs.Follow();
         _jobs.Run(session, _jobs.NowMs + 1);
         _jobs.Put(session);
-        _jobs.NowMs += 1 + Patience;
+        _jobs.NowMs += 1 + WaitTimeout;
         Assert.Equal(0, Late);
         _jobs.NowMs++;
         Assert.Equal(1, Late);
 
-        // Runs that were due in the meantime can be skipped.
+        // After the long run ends, the job is no longer late, because runs that were due in the meantime can be
+        // skipped.
         _jobs.End(session, RunOutcome.Succeeded);
-        _jobs.NowMs += Patience * 2;
+        _jobs.NowMs += WaitTimeout * 2;
         Assert.Equal(0, Late);
     }
 

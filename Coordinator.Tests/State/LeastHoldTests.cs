@@ -21,14 +21,14 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_released_lock_is_not_granted_before_its_minimum_hold_ends()
+    public void A_released_lock_is_not_granted_before_its_minimum_hold_time_ends()
     {
         _group.Acquire(_a, AtLeast("job"), stamp: Group.Second);
         _group.Release(_a, "job", stamp: 2 * Group.Second);
-        Group.IsRefused(_group.Release(_a, "job"), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, "job"), ErrorCode.LockNotHeld);
         Assert.Equal(9 * Group.Second, _group.Lock("job")!.DelayUs);
-        Group.IsRefused(_group.Acquire(_b, "job"), ErrorCode.LockNotAcquired);
-        Group.IsRefused(_group.Acquire(_a, "job"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "job"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_a, "job"), ErrorCode.LockNotAcquired);
         _group.Acquire(_b, "job", Group.Unbounded);
         long wait = _group.LastIndex;
         Group copy = _group.Copy();
@@ -43,7 +43,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void The_minimum_hold_outlasts_a_closed_session_an_expired_session_and_the_maximum_hold()
+    public void The_minimum_hold_time_still_applies_after_the_session_ends_or_the_maximum_hold_time_passes()
     {
         long dying = _group.Create(ttl: Group.Second);
         AcquireLock brief = AtLeast("brief");
@@ -57,7 +57,7 @@ public sealed class LeastHoldTests
 
         string[] names = ["brief", "ended", "expired"];
         foreach (string name in names)
-            Group.IsRefused(_group.Acquire(next, name), ErrorCode.LockNotAcquired);
+            Group.IsRejected(_group.Acquire(next, name), ErrorCode.LockNotAcquired);
         _group.Advance(Least);
         foreach (string name in names)
             Group.IsGranted(_group.Acquire(next, name), _group.LastIndex);
@@ -66,7 +66,7 @@ public sealed class LeastHoldTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_downgraded_lock_admits_no_other_readers_before_its_minimum_hold_ends(bool isEnteredAgain)
+    public void A_downgraded_lock_admits_no_other_readers_before_its_minimum_hold_time_ends(bool isEnteredAgain)
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         if (isEnteredAgain)
@@ -79,14 +79,14 @@ public sealed class LeastHoldTests
             _group.Apply(new Command { SessionId = _a, DowngradeLock = new DowngradeLock { Name = "job" } });
         }
         AcquireLock read = new() { Name = "job", Shared = true };
-        Group.IsRefused(_group.Acquire(_b, read), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, read), ErrorCode.LockNotAcquired);
         Group copy = _group.Copy();
         Group forced = _group.Copy();
 
         foreach (Group group in (Group[])[_group, copy])
         {
             group.Advance(Least - 1);
-            Group.IsRefused(group.Acquire(_b, read), ErrorCode.LockNotAcquired);
+            Group.IsRejected(group.Acquire(_b, read), ErrorCode.LockNotAcquired);
             group.Advance(Least);
             Assert.Equal(Outcome.Granted, group.Acquire(_b, read).Result.Outcome);
         }
@@ -95,7 +95,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_lock_released_after_its_minimum_hold_is_free_immediately()
+    public void A_lock_released_after_its_minimum_hold_time_is_free_immediately()
     {
         _group.Acquire(_a, AtLeast("job"));
         _group.Release(_a, "job", stamp: Least);
@@ -103,7 +103,7 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_grant_that_was_never_used_is_free_immediately()
+    public void The_minimum_hold_time_does_not_apply_to_a_lock_that_is_canceled_or_released_unused()
     {
         _group.Acquire(_a, AtLeast("job"), request: 1);
         Group.IsCancelled(_group.Cancel(_a, target: 1, release: true), tokenGivenBack: _group.LastIndex - 1);
@@ -115,37 +115,37 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_forced_release_ends_the_minimum_hold_of_a_held_or_released_lock()
+    public void A_forced_release_ends_the_minimum_hold_time_of_a_held_or_released_lock()
     {
         _group.Acquire(_a, AtLeast("job"));
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
         Group.IsGranted(_group.Acquire(_b, AtLeast("job")), _group.LastIndex);
         _group.Release(_b, "job");
-        Group.IsRefused(_group.Apply(new Command { ForceRelease = new ForceRelease { Name = "job", Token = 7 } }), ErrorCode.LockNotFound);
+        Group.IsRejected(_group.Apply(new Command { ForceRelease = new ForceRelease { Name = "job", Token = 7 } }), ErrorCode.LockNotFound);
 
         Assert.Equal(ErrorCode.Ok, Force("job").Result.Error);
 
-        Group.IsRefused(Force("job"), ErrorCode.LockNotFound);
+        Group.IsRejected(Force("job"), ErrorCode.LockNotFound);
         Assert.Equal(_group.Snapshot(), _group.Copy().Snapshot());
         Group.IsGranted(_group.Acquire(_a, "job"), _group.LastIndex);
     }
 
     [Fact]
-    public void The_minimum_hold_applies_to_all_locks_that_were_acquired_together()
+    public void The_minimum_hold_time_applies_to_all_locks_that_were_acquired_together()
     {
         AcquireLock both = AtLeast("a");
         both.Also.Add(new AlsoAcquire { Name = "b" });
         _group.Acquire(_a, both);
         _group.Release(_a, "a");
         _group.Release(_a, "b");
-        Group.IsRefused(_group.Acquire(_b, "a"), ErrorCode.LockNotAcquired);
-        Group.IsRefused(_group.Acquire(_b, "b"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "a"), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_b, "b"), ErrorCode.LockNotAcquired);
     }
 
     [Fact]
-    public void The_number_of_names_blocked_by_a_minimum_hold_is_limited()
+    public void The_number_of_released_locks_that_are_blocked_by_a_minimum_hold_time_is_limited()
     {
-        for (int i = 0; i < HoldingTable.KeptOutMax; i++)
+        for (int i = 0; i < HoldingTable.MaxKeptOut; i++)
         {
             _group.Acquire(_a, AtLeast($"{i}"));
             _group.Release(_a, $"{i}");
@@ -153,8 +153,8 @@ public sealed class LeastHoldTests
 
         foreach (Group group in (Group[])[_group, _group.Copy()])
         {
-            Group.IsRefused(group.Acquire(_b, AtLeast("one more")), ErrorCode.ConfigurationFull);
-            Group.IsRefused(group.Acquire(_b, AtLeast("0")), ErrorCode.LockNotAcquired);
+            Group.IsRejected(group.Acquire(_b, AtLeast("one more")), ErrorCode.ConfigurationFull);
+            Group.IsRejected(group.Acquire(_b, AtLeast("0")), ErrorCode.LockNotAcquired);
             Group.IsGranted(group.Acquire(_b, "plain"), group.LastIndex);
             group.Advance(Least);
             Group.IsGranted(group.Acquire(_b, AtLeast("one more")), group.LastIndex);
@@ -162,17 +162,17 @@ public sealed class LeastHoldTests
     }
 
     [Fact]
-    public void A_group_below_the_required_feature_level_rejects_a_minimum_hold_like_older_versions()
+    public void A_group_below_the_required_feature_level_rejects_a_minimum_hold_time_like_older_versions()
     {
         Command acquire = new() { SessionId = 1, AcquireLock = AtLeast("job") };
         Assert.Equal(FeatureLevels.LeastHolds, FeatureLevels.Required(acquire));
         var group = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
-        Group.IsRefused(group.Acquire(group.Create(), AtLeast("job")), ErrorCode.InvalidRequest);
+        Group.IsRejected(group.Acquire(group.Create(), AtLeast("job")), ErrorCode.InvalidRequest);
     }
 
     [Fact]
-    public void A_minimum_hold_in_a_backup_does_not_extend_the_grace_period_of_a_restored_group()
+    public void A_minimum_hold_time_in_a_backup_does_not_extend_the_grace_period_after_a_restore()
     {
         _group.Acquire(_a, AtLeast("job", 3600));
         _group.Release(_a, "job");

@@ -14,7 +14,7 @@ public sealed class LimitTests
         long[] sessions = [group.Create(), group.Create(), group.Create()];
         var create = new Command { CreateSession = new CreateSession { TtlUs = Group.Second } };
 
-        Group.IsRefused(group.Apply(create), ErrorCode.TooManySessions);
+        Group.IsRejected(group.Apply(create), ErrorCode.TooManySessions);
         Assert.Equal(3, group.State.SessionCount);
 
         group.End(sessions[0]);
@@ -29,12 +29,12 @@ public sealed class LimitTests
         group.Acquire(group.Create(), "x", Group.Unbounded);
         group.Acquire(group.Create(), "x", Group.Unbounded);
 
-        Group.IsRefused(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
+        Group.IsRejected(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
         Assert.Equal(2, group.Lock("x")!.Waiters.Count);
     }
 
     [Fact]
-    public void Grants_and_waits_share_one_limit_so_that_granting_a_wait_never_exceeds_it()
+    public void Held_locks_and_waiting_requests_count_toward_the_same_per_session_limit()
     {
         var group = new Group(new StateSettings { HoldingsPerSession = 3 });
         long a = group.Create();
@@ -44,12 +44,12 @@ public sealed class LimitTests
         group.Acquire(a, "z");
         group.Acquire(a, "x", Group.Unbounded);
 
-        Group.IsRefused(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
         Assert.Null(group.Lock("w"));
 
         group.Release(b, "x");
         Assert.Equal(a, group.HolderOf("x"));
-        Group.IsRefused(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(a, "w"), ErrorCode.TooManyHoldings);
 
         group.Release(a, "y");
         Group.IsGranted(group.Acquire(a, "w"), group.LastIndex);
@@ -63,14 +63,14 @@ public sealed class LimitTests
         group.Put("k", "1", a, request: 1);
         group.Put("k", "2", a, request: 2);
 
-        Group.IsRefused(group.Put("k", "3", a, request: 3), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Put("k", "3", a, request: 3), ErrorCode.TooManyOpenRequests);
         Assert.Equal(2, group.State.Revision);
 
-        Assert.Equal(3, group.Put("k", "3", a, request: 3, answered: 2).Result.Revision);
+        Assert.Equal(3, group.Put("k", "3", a, request: 3, responded: 2).Result.Revision);
     }
 
     [Fact]
-    public void A_full_request_table_still_allows_canceling_waits_and_ending_the_session()
+    public void A_session_at_its_open_request_limit_can_still_cancel_waits_and_end_itself()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = group.Create();
@@ -79,12 +79,12 @@ public sealed class LimitTests
         group.Acquire(a, "x", Group.Unbounded, request: 2);
 
         Group.IsCancelled(group.Cancel(a, target: 2, request: 3));
-        Group.IsRefused(group.Cancel(a, target: 9, request: 4), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Cancel(a, target: 9, request: 4), ErrorCode.TooManyOpenRequests);
         Assert.Equal(Outcome.Done, group.End(a, request: 5).Result.Outcome);
     }
 
     [Fact]
-    public void A_full_request_table_still_allows_releases_and_downgrades_and_stores_their_results()
+    public void A_session_at_its_open_request_limit_can_still_release_and_downgrade_its_locks()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = HoldAndFillTable(group, "v", "w", "x", "y");
@@ -99,18 +99,19 @@ public sealed class LimitTests
 
         Assert.Equal(last, group.Copy().Release(a, "y", request: 7));
         Assert.Equal(group.Snapshot(), group.Copy().Snapshot());
-        Group.IsRefused(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
-        // Otherwise the table would grow without bound.
-        Group.IsRefused(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
-        Group.IsRefused(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Acquire(a, "x", request: 8), ErrorCode.TooManyOpenRequests);
+        // Releases and downgrades of locks that the session does not hold are still rejected. Otherwise, the table of
+        // stored results could grow without bound.
+        Group.IsRejected(group.Release(a, "x", request: 9), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(Downgrade(group, a, "x", request: 10), ErrorCode.TooManyOpenRequests);
     }
 
     [Fact]
-    public void A_full_request_table_rejects_releases_at_an_earlier_feature_level()
+    public void A_session_at_its_open_request_limit_cannot_release_locks_at_an_earlier_feature_level()
     {
         var group = new Group(CoordinationState.Create(
             new StateSettings { OpenRequestsPerSession = 2 }, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.HoldsApart));
-        Group.IsRefused(group.Release(HoldAndFillTable(group, "x"), "x", request: 3), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Release(HoldAndFillTable(group, "x"), "x", request: 3), ErrorCode.TooManyOpenRequests);
     }
 
     private static long HoldAndFillTable(Group group, params string[] names)
@@ -127,7 +128,7 @@ public sealed class LimitTests
         group.Apply(new Command { SessionId = session, RequestId = request, DowngradeLock = new DowngradeLock { Name = name } });
 
     [Fact]
-    public void A_reentry_beyond_the_limit_is_rejected()
+    public void Reentering_a_lock_more_often_than_the_limit_allows_is_rejected()
     {
         var group = new Group(new StateSettings { ReentriesPerHolding = 3 });
         long a = group.Create();
@@ -136,7 +137,7 @@ public sealed class LimitTests
         group.Acquire(a, again);
         Assert.Equal(3, group.Acquire(a, again).Result.Holds);
 
-        Group.IsRefused(group.Acquire(a, again), ErrorCode.TooManyReentries);
+        Group.IsRejected(group.Acquire(a, again), ErrorCode.TooManyReentries);
         Assert.Equal(2, group.Release(a, "x").Result.Holds);
     }
 
@@ -169,23 +170,23 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void The_default_limits_accept_1024_and_reject_one_more()
+    public void The_default_limits_allow_1024_waiters_locks_and_open_requests_and_reject_one_more()
     {
         var group = new Group();
         long holder = group.Create();
         group.Acquire(holder, "x");
         for (int i = 0; i < 1024; i++)
             Group.IsQueued(group.Acquire(group.Create(), "x", Group.Unbounded), group.LastIndex);
-        Group.IsRefused(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
+        Group.IsRejected(group.Acquire(group.Create(), "x", Group.Unbounded), ErrorCode.TooManyWaiters);
 
         for (int i = 1; i < 1024; i++)
             Assert.Equal(Outcome.Granted, group.Acquire(holder, $"h/{i}").Result.Outcome);
-        Group.IsRefused(group.Acquire(holder, "h/1024"), ErrorCode.TooManyHoldings);
+        Group.IsRejected(group.Acquire(holder, "h/1024"), ErrorCode.TooManyHoldings);
 
         long asker = group.Create();
         for (int i = 1; i <= 1024; i++)
             Assert.Equal(Outcome.Done, group.Put("k", "v", asker, request: i).Result.Outcome);
-        Group.IsRefused(group.Put("k", "v", asker, request: 1025), ErrorCode.TooManyOpenRequests);
+        Group.IsRejected(group.Put("k", "v", asker, request: 1025), ErrorCode.TooManyOpenRequests);
 
         var copy = group.Copy();
         Assert.Equal(group.Snapshot(), copy.Snapshot());

@@ -28,13 +28,13 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_try_on_a_held_lock_fails_and_does_not_queue()
+    public void An_acquire_request_without_a_wait_time_fails_on_a_held_lock_and_is_not_queued()
     {
         _group.Acquire(_a, "x");
 
         ApplyResult result = _group.Acquire(_b, "x", wait: 0);
 
-        Group.IsRefused(result, ErrorCode.LockNotAcquired);
+        Group.IsRejected(result, ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.NotAcquired, result.Result.Outcome);
         Assert.Empty(_group.Lock("x")!.Waiters);
     }
@@ -86,7 +86,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_granted_wait_does_not_time_out()
+    public void A_waiting_request_does_not_time_out_after_it_was_granted()
     {
         _group.Acquire(_a, "x");
         _group.Acquire(_b, "x", wait: 5 * Group.Second);
@@ -99,13 +99,13 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_second_acquire_by_the_holder_is_rejected_with_its_current_token()
+    public void A_second_acquire_request_by_the_holder_is_rejected_with_its_current_token()
     {
         long token = _group.Acquire(_a, "x").Result.Token;
 
         ApplyResult again = _group.Acquire(_a, "x", Group.Unbounded);
 
-        Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(token, again.Result.Token);
     }
 
@@ -117,7 +117,7 @@ public sealed class LockTests
 
         ApplyResult again = _group.Acquire(_b, "x", Group.Unbounded, request: 2);
 
-        Group.IsRefused(again, ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(again, ErrorCode.LockAlreadyHeld);
         Assert.Equal(0, again.Result.Token);
         Assert.Contains("already waiting", again.Message, StringComparison.Ordinal);
         Assert.Single(_group.Lock("x")!.Waiters);
@@ -130,7 +130,7 @@ public sealed class LockTests
     {
         _group.Acquire(_a, "x");
 
-        Group.IsRefused(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, name, token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -140,7 +140,7 @@ public sealed class LockTests
         long token = _group.Acquire(_a, "x").Result.Token;
         _group.Acquire(_b, "x", Group.Unbounded);
 
-        Group.IsRefused(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_b, "x", token), ErrorCode.LockNotHeld);
         Assert.Equal(_a, _group.HolderOf("x"));
     }
 
@@ -151,7 +151,7 @@ public sealed class LockTests
         _group.Release(_a, "x");
         _group.Acquire(_a, "x");
 
-        Group.IsRefused(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
+        Group.IsRejected(_group.Release(_a, "x", old), ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -201,7 +201,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_session_that_expires_at_the_same_timestamp_as_the_holder()
+    public void A_lock_is_not_granted_to_a_waiter_whose_session_expires_in_the_same_entry_as_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         long waiter = _group.Create(ttl: 2 * Group.Second);
@@ -216,7 +216,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void Nothing_is_granted_to_a_wait_that_times_out_at_the_same_timestamp_as_the_holder()
+    public void A_lock_is_not_granted_to_a_waiter_that_times_out_in_the_entry_that_expires_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -230,7 +230,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_new_request_does_not_pass_waiters_when_its_own_entry_expires_the_holder()
+    public void A_new_request_does_not_overtake_waiters_when_its_own_timestamp_expires_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -239,12 +239,12 @@ public sealed class LockTests
 
         ApplyResult tried = _group.Acquire(_c, "x", wait: 0, stamp: 1 * Group.Second);
 
-        Group.IsRefused(tried, ErrorCode.LockNotAcquired);
+        Group.IsRejected(tried, ErrorCode.LockNotAcquired);
         _group.WaitEnded(wait, Outcome.Granted, _group.LastIndex);
     }
 
     [Fact]
-    public void A_new_request_gets_a_lock_that_its_own_entry_freed_if_there_are_no_waiters()
+    public void A_new_request_gets_the_lock_when_its_own_timestamp_expires_the_holder_and_there_are_no_waiters()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -254,10 +254,11 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void One_entry_grants_a_lock_at_most_once()
+    public void One_log_entry_grants_a_lock_at_most_once()
     {
         // The timestamp expires the holder, and the command cancels the first waiter and releases any grant. If the
-        // queue were served between those steps, b and then c would be granted the lock with the same token (rule 18).
+        // queue were served between those steps, b and then c would be granted the lock with the same token (safety
+        // rule 18).
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);

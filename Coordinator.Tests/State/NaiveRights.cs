@@ -4,9 +4,10 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A line-by-line reference implementation of the permissions that docs/operations/security.md specifies for each request.
+/// A line-by-line reference implementation of the permissions that docs/operations/security.md specifies for each
+/// request.
 /// </summary>
-internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
+internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
 {
     private readonly PlainPolicy _policy = new(asked);
 
@@ -17,7 +18,7 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
             return ErrorCode.SessionNotFound;
         if (!May(who, command))
             return Denied(who);
-        bool isOthersLease = command is { RenewLease: not null } or { ReleaseLease: not null } && !_policy.IsOwn(AccessThings.Operator, who);
+        bool isOthersLease = command is { RenewLease: not null } or { ReleaseLease: not null } && !_policy.IsOwn(AccessFixture.Operator, who);
         return isOthersLease ? ErrorCode.LeaseNotFound : ErrorCode.Ok;
     }
 
@@ -110,7 +111,8 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessThings things)
     private bool MayWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
 
     /// <summary>
-    /// Maps a rollout's key to its settings prefix, because a rollout has the same permissions as its settings.
+    /// Maps the key that stores a settings rollout to the prefix of the settings that it changes. A rollout requires
+    /// the same permissions as those settings.
     /// </summary>
     private static string SettingsOf(string name) =>
         name.StartsWith("~releases/", StringComparison.Ordinal) ? name["~releases/".Length..] : name;

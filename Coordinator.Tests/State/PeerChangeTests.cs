@@ -5,7 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests how membership entries change a group's peers (rule 1). The group starts with voters 1, 2 and 3.
+/// Tests how membership change entries in the log change a group's peers, and that a peer id is used only once (safety
+/// rule 1). The group starts with voters 1, 2 and 3.
 /// </summary>
 public sealed class PeerChangeTests
 {
@@ -38,7 +39,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void Several_voters_change_jointly_and_a_removed_peer_stays_listed_until_joint_consensus_ends()
+    public void Peer_removed_through_joint_consensus_stays_listed_until_the_joint_consensus_ends()
     {
         _group.ChangePeers(Group.Add(4));
         _group.ChangePeers(Group.Promote(4), Group.Remove(1));
@@ -60,8 +61,8 @@ public sealed class PeerChangeTests
         _group.ChangePeers(Group.Remove(9));
 
         Assert.Equal(new PeerId(10), Now.NextPeerId);
-        Group.IsRefused(_group.ChangePeers(Group.Add(9)), ErrorCode.PeerChangeRefused);
-        Group.IsRefused(_group.ChangePeers(Group.Add(4)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(9)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(4)), ErrorCode.PeerChangeRefused);
         Assert.False(_group.Effects.PeersChanged);
     }
 
@@ -70,7 +71,7 @@ public sealed class PeerChangeTests
     {
         _group.ChangePeers(Group.Add(4));
 
-        Group.IsRefused(_group.ChangePeers(Group.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.ChangePeers(Group.Add(5, storage: 4)), ErrorCode.PeerChangeRefused);
     }
 
     [Theory]
@@ -103,32 +104,32 @@ public sealed class PeerChangeTests
     {
         _group.ChangePeers(Group.Add(4, voter: true), Group.Remove(1));
 
-        Group.IsRefused(_group.ChangePeers(Group.Add(5)), ErrorCode.PeerChangeInProgress);
+        Group.IsRejected(_group.ChangePeers(Group.Add(5)), ErrorCode.PeerChangeInProgress);
     }
 
     [Fact]
     public void Removing_all_voters_is_rejected()
     {
-        ApplyResult refused = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
+        ApplyResult rejected = _group.ChangePeers(Group.Remove(1), Group.Remove(2), Group.Remove(3));
 
-        Group.IsRefused(refused, ErrorCode.PeerChangeRefused);
+        Group.IsRejected(rejected, ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 
     [Fact]
     public void Changing_an_unknown_peer_is_rejected()
     {
-        Group.IsRefused(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
-        Group.IsRefused(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
-        Group.IsRefused(_group.ChangePeers(Group.Remove(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Promote(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Demote(4)), ErrorCode.PeerNotFound);
+        Group.IsRejected(_group.ChangePeers(Group.Remove(4)), ErrorCode.PeerNotFound);
     }
 
     [Fact]
-    public void Peer_change_in_a_normal_entry_is_rejected()
+    public void Peer_change_in_an_ordinary_log_entry_is_rejected()
     {
         var command = new Command { ChangePeers = new ChangePeers { Changes = { Group.Remove(1) } } };
 
-        Group.IsRefused(_group.Apply(command), ErrorCode.PeerChangeRefused);
+        Group.IsRejected(_group.Apply(command), ErrorCode.PeerChangeRefused);
         Assert.Equal(Ids(1, 2, 3), Now.ConfState.Voters);
     }
 

@@ -8,7 +8,7 @@ public sealed class QueryTests
     private readonly Group _group = new();
 
     [Fact]
-    public void Query_response_includes_the_position_that_it_reflects()
+    public void Query_response_includes_the_log_position_of_the_state_that_was_read()
     {
         _group.Put("a", "1");
 
@@ -44,7 +44,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Truncated_holder_list_has_the_first_holders_the_callers_grants_and_the_number_omitted()
+    public void Truncated_holder_list_keeps_the_first_holders_and_those_of_the_requested_session()
     {
         string words = new('w', Limits.LabelBytesMax);
         long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * Group.Second, metadata: words))];
@@ -83,9 +83,9 @@ public sealed class QueryTests
 
         QueryAnswer AssertFits(Query query)
         {
-            QueryAnswer answer = Ask(query);
-            Assert.InRange(answer.CalculateSize(), 1, ReassemblyLimits.Answers.FrameBytesMax - FrameLimits.EnvelopeBytesMax);
-            return answer;
+            QueryAnswer response = Ask(query);
+            Assert.InRange(response.CalculateSize(), 1, ReassemblyLimits.Answers.FrameBytesMax - FrameLimits.EnvelopeBytesMax);
+            return response;
         }
     }
 
@@ -118,7 +118,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Session_query_returns_its_lock_names_and_remaining_time()
+    public void Session_query_returns_the_locks_that_the_session_holds_and_its_remaining_time()
     {
         long a = _group.Create(ttl: 60 * Group.Second, metadata: "host-1", stamp: 1 * Group.Second);
         long b = _group.Create(ttl: 60 * Group.Second);
@@ -136,7 +136,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Session_query_returns_grants_of_every_kind_and_their_release_requests()
+    public void Session_query_lists_held_resources_of_every_kind_and_shows_requests_to_release_them()
     {
         long session = _group.Create();
         _group.Acquire(session, Group.Permits("s", 2, of: 5));
@@ -188,29 +188,29 @@ public sealed class QueryTests
     [Fact]
     public void Query_for_a_missing_or_invalid_target_is_rejected_with_a_specific_error_code()
     {
-        Refused(ErrorCode.LockNotFound, new Query { GetLock = new GetLock { Name = "x" } });
-        Refused(ErrorCode.KeyNotFound, new Query { GetConfig = new GetConfig { Key = "x" } });
-        Refused(ErrorCode.SessionNotFound, new Query { GetSession = new GetSession { SessionId = 9 } });
-        Refused(ErrorCode.InvalidName, new Query { GetLock = new GetLock { Name = "" } });
-        Refused(ErrorCode.InvalidName, new Query { GetConfig = new GetConfig { Key = "a//b" } });
-        Refused(ErrorCode.InvalidName, new Query { ListConfig = new ListConfig { Prefix = "a\n" } });
-        Refused(ErrorCode.InvalidRequest, new Query { ListConfig = new ListConfig { Limit = -1 } });
-        Refused(ErrorCode.InvalidRequest, new Query { ListSessions = new ListSessions { AfterSessionId = -1 } });
-        Refused(ErrorCode.InvalidRequest, new Query());
+        Rejected(ErrorCode.LockNotFound, new Query { GetLock = new GetLock { Name = "x" } });
+        Rejected(ErrorCode.KeyNotFound, new Query { GetConfig = new GetConfig { Key = "x" } });
+        Rejected(ErrorCode.SessionNotFound, new Query { GetSession = new GetSession { SessionId = 9 } });
+        Rejected(ErrorCode.InvalidName, new Query { GetLock = new GetLock { Name = "" } });
+        Rejected(ErrorCode.InvalidName, new Query { GetConfig = new GetConfig { Key = "a//b" } });
+        Rejected(ErrorCode.InvalidName, new Query { ListConfig = new ListConfig { Prefix = "a\n" } });
+        Rejected(ErrorCode.InvalidRequest, new Query { ListConfig = new ListConfig { Limit = -1 } });
+        Rejected(ErrorCode.InvalidRequest, new Query { ListSessions = new ListSessions { AfterSessionId = -1 } });
+        Rejected(ErrorCode.InvalidRequest, new Query());
     }
 
     private QueryAnswer Ask(Query query)
     {
-        QueryAnswer answer = _group.State.Query(query);
-        Assert.Equal((ErrorCode.Ok, ""), (answer.Error, answer.Message));
-        return answer;
+        QueryAnswer response = _group.State.Query(query);
+        Assert.Equal((ErrorCode.Ok, ""), (response.Error, response.Message));
+        return response;
     }
 
-    private void Refused(ErrorCode code, Query query)
+    private void Rejected(ErrorCode code, Query query)
     {
-        QueryAnswer answer = _group.State.Query(query);
-        Assert.Equal(code, answer.Error);
-        Assert.NotEmpty(answer.Message);
-        Assert.NotNull(answer.Position);
+        QueryAnswer response = _group.State.Query(query);
+        Assert.Equal(code, response.Error);
+        Assert.NotEmpty(response.Message);
+        Assert.NotNull(response.Position);
     }
 }

@@ -21,19 +21,19 @@ public sealed class QuotaPropertyTests
     [Fact]
     public void Commands_are_rejected_exactly_when_they_would_exceed_a_quota()
     {
-        int refused = Check();
-        Assert.True(refused == 9 || !TestSeeds.AreAll, $"Only {refused} kinds of quota rejected a command.");
+        int rejected = Check();
+        Assert.True(rejected == 9 || !TestSeeds.AreAll, $"Only {rejected} kinds of quota rejected a command.");
     }
 
     /// <summary>Runs the property test and returns the number of quota kinds that rejected a command.</summary>
     internal static int Check()
     {
-        var refused = new HashSet<(QuotaKind, bool)>();
-        TestSeeds.Run(1, Seeds, seed => new Run(seed, refused).Go());
-        return refused.Count;
+        var rejected = new HashSet<(QuotaKind, bool)>();
+        TestSeeds.Run(1, Seeds, seed => new Run(seed, rejected).Go());
+        return rejected.Count;
     }
 
-    private sealed class Run(int seed, HashSet<(QuotaKind, bool)> refused)
+    private sealed class Run(int seed, HashSet<(QuotaKind, bool)> rejected)
     {
         private readonly Random _random = new(seed);
         private readonly QuotaGroup _group = new();
@@ -66,7 +66,7 @@ public sealed class QuotaPropertyTests
             if (result.Error == ErrorCode.QuotaExceeded)
             {
                 Assert.Equal(contents, _group.Log.SnapshotContents());
-                refused.Add((result.Quota.Kind, result.Quota.HasPrefix));
+                rejected.Add((result.Quota.Kind, result.Quota.HasPrefix));
                 WithoutQuotas(copy);
                 Assert.Equal(ErrorCode.Ok, copy.Apply(command).Result.Error);
                 Dictionary<string, string?> writers = new(_writers);
@@ -169,7 +169,8 @@ public sealed class QuotaPropertyTests
         private Command Draw(Identity who)
         {
             (long session, Identity owner) = _sessions.Count == 0 ? (0, who) : Pick(_sessions);
-            // A command in another identity's session would usually just be rejected.
+            // Use a session only if the caller owns it, because a command in another identity's session would usually
+            // just be rejected.
             if (!owner.Equals(who) || _random.Next(6) == 0)
                 session = 0;
             return _random.Next(session == 0 ? 6 : 14) switch

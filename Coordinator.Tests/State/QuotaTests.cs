@@ -32,21 +32,22 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Rejection_and_its_retry_report_the_quota_kind_limit_and_scope()
+    public void Quota_rejection_names_the_exceeded_quota_and_a_retry_gets_the_same_rejection()
     {
         _group.Set(Prefix("shop/", QuotaKind.Keys, 1));
         long session = _group.Session(Shop);
         _group.Put(Shop, "shop/a");
         Command Put(long request) => new() { SessionId = session, RequestId = request, PutConfig = new PutConfig { Key = "shop/b" } };
 
-        ApplyResult refused = _group.Apply(Shop, Put(1));
+        ApplyResult rejected = _group.Apply(Shop, Put(1));
         _group.Reload();
         _group.Delete(Shop, "shop/a");
         ApplyResult repeated = _group.Apply(Shop, Put(1));
 
-        Assert.Equal((ErrorCode.QuotaExceeded, new ExceededQuota { Kind = QuotaKind.Keys, Limit = 1, Prefix = "shop/" }), (refused.Result.Error, refused.Result.Quota));
-        Assert.Contains("the quota of 1 keys for names that start with \"shop/\".", refused.Message, StringComparison.Ordinal);
-        Assert.Equal(refused, repeated);
+        Assert.Equal((ErrorCode.QuotaExceeded, new ExceededQuota { Kind = QuotaKind.Keys, Limit = 1, Prefix = "shop/" }),
+            (rejected.Result.Error, rejected.Result.Quota));
+        Assert.Contains("the quota of 1 keys for names that start with \"shop/\".", rejected.Message, StringComparison.Ordinal);
+        Assert.Equal(rejected, repeated);
         Assert.Equal(ErrorCode.Ok, _group.Apply(Shop, Put(2)).Result.Error);
     }
 
@@ -77,7 +78,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Waiting_acquire_reserves_quota_so_that_a_later_grant_cannot_exceed_it()
+    public void Waiting_acquire_request_counts_toward_the_quota_so_that_a_later_grant_cannot_exceed_it()
     {
         _group.Set(Of("shop", QuotaKind.Holdings, 2), Of("batch", QuotaKind.Waiters, 1));
         long shop = _group.Session(Shop), batch = _group.Session(Batch);
@@ -88,7 +89,8 @@ public sealed class QuotaTests
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "a", Wait));
         Assert.Equal(ErrorCode.Ok, _group.Acquire(Shop, shop, "b", Wait));
         Assert.Equal(ErrorCode.QuotaExceeded, _group.Acquire(Shop, shop, "c"));
-        // A lock that is already held reports LockNotAcquired regardless of the quota.
+        // Acquiring a lock that another session holds fails with LockNotAcquired, even though the quota is also
+        // exhausted.
         Assert.Equal(ErrorCode.LockNotAcquired, _group.Acquire(Shop, shop, "d"));
         _group.Apply(Batch, new Command { SessionId = batch, EndSession = new EndSession() });
 
@@ -127,7 +129,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Key_is_charged_to_its_last_writer_and_a_key_from_before_the_policy_is_not_charged()
+    public void Key_counts_toward_the_quota_of_the_identity_that_last_wrote_it()
     {
         _group.Put(new Identity(), "old");
         _group.Set(Everybody(QuotaKind.Keys, 1));
@@ -177,9 +179,10 @@ public sealed class QuotaTests
 
         Assert.Equal(ErrorCode.Ok, _group.Put(Shop, "a"));
 
-        QueryAnswer told = _group.State.Query(new Query { Identity = Shop, ListQuotas = new ListQuotas { Own = true } });
-        Assert.False(told.QuotasEnforced);
-        Assert.Equal([new QuotaAmount { Kind = QuotaKind.Keys, Used = 1, Limit = 0 }, new QuotaAmount { Kind = QuotaKind.Bytes, Used = 1 }], Assert.Single(told.Quotas).Amounts);
+        QueryAnswer reported = _group.State.Query(new Query { Identity = Shop, ListQuotas = new ListQuotas { Own = true } });
+        Assert.False(reported.QuotasEnforced);
+        Assert.Equal([new QuotaAmount { Kind = QuotaKind.Keys, Used = 1, Limit = 0 }, new QuotaAmount { Kind = QuotaKind.Bytes, Used = 1 }],
+            Assert.Single(reported.Quotas).Amounts);
     }
 
     [Fact]
@@ -188,18 +191,18 @@ public sealed class QuotaTests
         _group.Set(Prefix("", QuotaKind.Keys, 9), Everybody(QuotaKind.Keys, 5));
         foreach (string name in new[] { "c", "a", "b", "" })
             _group.Put(new Identity { Name = name }, $"key-{name}");
-        List<string> told = [];
+        List<string> reported = [];
         var list = new ListQuotas { Limit = 1 };
         QueryAnswer page;
         do
         {
             page = _group.State.Query(new Query { Identity = Operator, ListQuotas = list });
-            told.AddRange(page.Quotas.Select(use => use.HasPrefix ? "all" : use.Identity));
+            reported.AddRange(page.Quotas.Select(use => use.HasPrefix ? "all" : use.Identity));
             list = new ListQuotas { Limit = 1, AfterIdentity = page.Quotas[^1].Identity };
         }
         while (page.More);
 
-        Assert.Equal(["all", "", "a", "b", "c"], told);
+        Assert.Equal(["all", "", "a", "b", "c"], reported);
         QueryAnswer own = _group.State.Query(new Query { Identity = new Identity { Name = "a" }, ListQuotas = new ListQuotas { Own = true } });
         Assert.Equal([(true, 4L), (false, 1L)], own.Quotas.Select(use => (use.HasPrefix, use.Amounts[0].Used)));
     }

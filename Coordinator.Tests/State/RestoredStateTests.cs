@@ -5,14 +5,16 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.State;
 
-/// <summary>Tests what a restored group keeps, what it discards and when it grants locks again (rule 19).</summary>
+/// <summary>
+/// Tests what a restored group keeps, what it discards and when it grants locks again (safety rule 19).
+/// </summary>
 public sealed class RestoredStateTests
 {
     private const long Start = 1_000_000;
     private const long HoldBack = 60 * Group.Second;
 
     [Fact]
-    public void Restore_keeps_the_configuration_and_ends_all_sessions_grants_and_waits()
+    public void Restore_keeps_the_configuration_and_discards_all_sessions_locks_and_waiters()
     {
         Group before = Lively(out long session);
         Group after = Restore(before);
@@ -23,10 +25,10 @@ public sealed class RestoredStateTests
         Assert.Equal((1, 0, 0, 0, 0), (contents.Keys, contents.Sessions, contents.Holdings, contents.Leases, contents.Waits));
         Assert.Equal((Start, Start, Start), (after.State.AppliedIndex, after.State.Revision, contents.CompactedRevision));
         Assert.Equal(before.State.LogTimeUs, after.State.LogTimeUs);
-        Group.IsRefused(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
+        Group.IsRejected(after.Acquire(session, "lock"), ErrorCode.SessionNotFound);
         // The log of forced releases is kept.
         Assert.Single(after.State.Query(new Query { ListForcedReleases = new ListForcedReleases() }).ForcedReleases);
-        // The source group is unchanged.
+        // The group that the backup was taken from is unchanged.
         Assert.Equal(session, before.HolderOf("lock"));
     }
 
@@ -39,26 +41,26 @@ public sealed class RestoredStateTests
 
         Assert.Equal(ErrorCode.Compacted, after.State.Query(new Query { GetConfig = new GetConfig { Key = "colour", Revision = seen } }).Error);
         // A watch that resumes from its old position also gets Compacted.
-        Assert.Equal(ErrorCode.Compacted, after.State.ReadEvents("colour", isPrefix: false, seen + 1, bytesMax: 1000).Error);
+        Assert.Equal(ErrorCode.Compacted, after.State.ReadEvents("colour", isPrefix: false, seen + 1, maxBytes: 1000).Error);
         Assert.Equal(Start + 1, after.Put("colour", "red").Result.Revision);
     }
 
     [Fact]
-    public void Acquires_of_every_kind_are_rejected_with_GrantsHeldBack_during_the_grace_period()
+    public void Acquire_requests_of_every_kind_are_rejected_during_the_grace_period_after_a_restore()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
 
-        Group.IsRefused(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, Group.Shared("lock")), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Acquire(session, Group.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
-        Group.IsRefused(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, "lock"), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, "never-held"), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, Group.Shared("lock")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Acquire(session, Group.Permits("pool", 1, 2)), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(group.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
         Assert.Equal(0, group.HolderOf("lock"));
     }
 
     [Fact]
-    public void Waiters_are_granted_in_order_after_the_grace_period_with_tokens_above_all_earlier_ones()
+    public void Waiters_are_granted_in_order_with_higher_tokens_when_the_grace_period_after_a_restore_ends()
     {
         Group before = Lively(out _);
         long highest = before.LastIndex;
@@ -83,7 +85,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period()
+    public void Waiter_is_granted_immediately_when_an_operator_ends_the_grace_period_after_a_restore()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -99,7 +101,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Wait_that_times_out_during_the_grace_period_fails_with_GrantsHeldBack()
+    public void Wait_that_times_out_during_the_grace_period_after_a_restore_fails_with_GrantsHeldBack()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -112,7 +114,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Replica_started_from_a_snapshot_taken_in_the_grace_period_ends_it_at_the_same_time()
+    public void Grace_period_after_a_restore_ends_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -132,12 +134,12 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Snapshot_with_a_holder_during_the_grace_period_is_rejected()
+    public void Snapshot_with_a_lock_holder_during_the_grace_period_after_a_restore_is_rejected()
     {
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
-        var refused = Assert.Throws<InvalidDataException>(() => group.Copy());
-        Assert.Contains("granted during the grace period", refused.Message, StringComparison.Ordinal);
+        var rejected = Assert.Throws<InvalidDataException>(() => group.Copy());
+        Assert.Contains("granted during the grace period", rejected.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -148,8 +150,8 @@ public sealed class RestoredStateTests
 
         Assert.Equal(Length(FeatureLevels.First), Length(FeatureLevels.StateHashInLog));
         Assert.Equal(Length(FeatureLevels.StateHashInLog) + sizeof(long), Length(FeatureLevels.GrantsHeldBack));
-        // A restored group is at least at the level that supports the grace period, regardless of the source's level
-        // (rule 25).
+        // A restore raises the group to at least the feature level that supports the grace period, even if the backup
+        // has a lower level (safety rule 25).
         var old = new Group(CoordinationState.Create(
             StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: FeatureLevels.First));
         Assert.Equal(FeatureLevels.GrantsHeldBack, Restore(old).State.FeatureLevel);
@@ -158,7 +160,7 @@ public sealed class RestoredStateTests
     [Theory]
     [InlineData(0)]
     [InlineData(long.MaxValue)]
-    public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_leaves_no_headroom(long start)
+    public void Restore_rejects_a_start_index_that_is_not_above_the_backup_or_is_too_large(long start)
     {
         Group before = Lively(out _);
         Assert.Throws<ArgumentOutOfRangeException>(
@@ -166,17 +168,17 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Longest_hold_is_the_longest_holder_ttl_plus_its_lock_delay()
+    public void Longest_hold_time_is_the_longest_session_ttl_of_a_holder_plus_its_lock_delay()
     {
         Group group = Lively(out _);
         Assert.Equal((30 + 7) * Group.Second, StateContents.Of(group.State).LongestHoldUs);
-        // A restored group's remaining grace period counts as a hold, because the earlier cluster's holders may still
-        // be running.
+        // In a restored group, the remaining grace period counts as hold time, because lock holders of the original
+        // cluster may still be running.
         Assert.Equal(HoldBack, StateContents.Of(Restore(group).State).LongestHoldUs);
     }
 
     [Fact]
-    public void A_lease_counts_toward_the_remaining_hold_only_until_it_expires()
+    public void A_lease_counts_toward_the_remaining_hold_time_only_until_it_expires()
     {
         Group group = new();
         group.Apply(Lease("lease"), stamp: Group.Second);
@@ -188,7 +190,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_bound_keys()
+    public void Restore_with_history_continues_the_revisions_and_records_the_deletion_of_session_bound_keys()
     {
         Group before = Lively(out _);
         long last = before.State.Revision;
@@ -203,7 +205,7 @@ public sealed class RestoredStateTests
         ConfigChange deletion = after.State.Config.History[^1];
         Assert.Equal(("bound", last + 1, null), (deletion.Key, deletion.Revision, deletion.After));
         Assert.Equal(last + 2, after.Put("colour", "red").Result.Revision);
-        Group.IsRefused(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
+        Group.IsRejected(after.Apply(Lease("lease")), ErrorCode.GrantsHeldBack);
     }
 
     private static Group Restore(Group before) => new(RestoredState.Of(
@@ -237,7 +239,7 @@ public sealed class RestoredStateTests
 
     private static string? ValueOf(Group group, string key)
     {
-        QueryAnswer answer = group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
-        return answer.Error == ErrorCode.KeyNotFound ? null : answer.Entries[0].Value.ToStringUtf8();
+        QueryAnswer response = group.State.Query(new Query { GetConfig = new GetConfig { Key = key } });
+        return response.Error == ErrorCode.KeyNotFound ? null : response.Entries[0].Value.ToStringUtf8();
     }
 }

@@ -4,14 +4,15 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Tests the search for grants and keys by part of a name, in which each response examines a limited number of items.
+/// Tests searching for locks, other resources and configuration keys by part of their name. Each search request
+/// examines a limited number of entries.
 /// </summary>
 public sealed class SearchTests
 {
     private readonly Group _group = new();
 
     [Fact]
-    public void Search_finds_all_kinds_by_name_with_any_page_size()
+    public void Search_finds_locks_elections_and_semaphores_by_name_with_any_page_size()
     {
         long session = _group.Create(metadata: "Worker-7");
         string[] names = ["a", "a/b", "a/c", "b", "b/a", "c"];
@@ -32,7 +33,7 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void Search_finds_grants_by_the_labels_and_session_metadata_of_holders_and_waiters()
+    public void Search_finds_locks_by_the_labels_and_session_metadata_of_holders_and_waiters()
     {
         long holder = _group.Create(metadata: "Worker-7"), waiter = _group.Create(metadata: "api-1");
         _group.Acquire(holder, new AcquireLock { Name = "x", Label = "Nightly run" });
@@ -54,15 +55,15 @@ public sealed class SearchTests
     }
 
     [Fact]
-    public void Search_over_many_names_stops_at_its_limit_and_resumes_from_the_cursor()
+    public void Search_over_many_keys_stops_at_its_scan_limit_and_resumes_from_the_cursor()
     {
-        for (int i = 0; i <= HoldingSearch.LooksMax; i++)
+        for (int i = 0; i <= HoldingSearch.MaxLooks; i++)
             _group.Put($"k/{i:00000}", "");
-        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.LooksMax}" } });
+        QueryAnswer first = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}" } });
         Assert.Empty(first.Entries);
         Assert.True(first.More);
-        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.LooksMax}", AfterKey = first.LastName } });
-        Assert.Equal($"k/{HoldingSearch.LooksMax}", Assert.Single(rest.Entries).Key);
+        QueryAnswer rest = _group.State.Query(new Query { FindKeys = new FindKeys { Text = $"{HoldingSearch.MaxLooks}", AfterKey = first.LastName } });
+        Assert.Equal($"k/{HoldingSearch.MaxLooks}", Assert.Single(rest.Entries).Key);
         Assert.False(rest.More);
     }
 
@@ -83,14 +84,14 @@ public sealed class SearchTests
     {
         List<string> keys = [];
         FindKeys find = new() { Prefix = prefix, Folders = true, Limit = limit };
-        QueryAnswer answer;
+        QueryAnswer response;
         do
         {
-            answer = _group.State.Query(new Query { FindKeys = find });
-            keys.AddRange(answer.Entries.Select(entry => entry.Key));
-            find.AfterKey = answer.LastName;
+            response = _group.State.Query(new Query { FindKeys = find });
+            keys.AddRange(response.Entries.Select(entry => entry.Key));
+            find.AfterKey = response.LastName;
         }
-        while (answer.More);
+        while (response.More);
         return keys;
     }
 
@@ -99,21 +100,21 @@ public sealed class SearchTests
     private List<(HoldingKind Kind, string Name)> FindAll(FindHoldings find)
     {
         List<(HoldingKind, string)> found = [];
-        QueryAnswer answer;
+        QueryAnswer response;
         do
         {
-            answer = Ask(find);
-            found.AddRange(answer.Locks.Select(info => (info.Kind, info.Name)));
-            (find.AfterName, find.AfterKind) = (answer.LastName, answer.LastKind);
+            response = Ask(find);
+            found.AddRange(response.Locks.Select(info => (info.Kind, info.Name)));
+            (find.AfterName, find.AfterKind) = (response.LastName, response.LastKind);
         }
-        while (answer.More);
+        while (response.More);
         return found;
     }
 
     private QueryAnswer Ask(FindHoldings find)
     {
-        QueryAnswer answer = _group.State.Query(new Query { FindHoldings = find });
-        Assert.Equal(ErrorCode.Ok, answer.Error);
-        return answer;
+        QueryAnswer response = _group.State.Query(new Query { FindHoldings = find });
+        Assert.Equal(ErrorCode.Ok, response.Error);
+        return response;
     }
 }

@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Applies random logs and checks the results against a naive model, against an observer of client-visible guarantees,
-/// and against copies loaded from intermediate snapshots.
+/// Applies random logs to the state and checks the results in three ways: against a simple reference model, against the
+/// guarantees that clients can observe, and against copies loaded from intermediate snapshots.
 /// </summary>
 public sealed class StatePropertyTests
 {
@@ -70,7 +70,7 @@ public sealed class StatePropertyTests
         var group = new Group(seed % 2 == 0 ? TightLimits : StateSettings.Default);
         var model = new NaiveModel(group.State.Settings);
         var source = new CommandSource(random);
-        var witness = new Witness();
+        var marker = new DurabilityMarker();
         Group copy = group.Copy();
         for (int step = 0; step < Steps; step++)
         {
@@ -84,7 +84,7 @@ public sealed class StatePropertyTests
                 source.LeaseGranted(result.Result.Token);
             CheckAgainstModel(group, model.Apply(group.LastIndex, stamp, command), result, model);
             Assert.Equal(model.Config.Operations, result.Result.Operations);
-            witness.See(group.LastIndex, stamp, command, result, group.Effects);
+            marker.See(group.LastIndex, stamp, command, result, group.Effects);
 
             Assert.Equal(result, copy.Apply(command, stamp));
             Assert.Equal(group.Effects.WaitsEnded, copy.Effects.WaitsEnded);
@@ -105,14 +105,15 @@ public sealed class StatePropertyTests
             copy = group.Copy();
         }
         Assert.Equal(group.Snapshot(), copy.Snapshot());
-        return witness.Seen;
+        return marker.Seen;
     }
 
     private static void CheckAgainstModel(Group group, Answer expected, ApplyResult result, NaiveModel model)
     {
         Assert.Equal(expected, Answer.Of(result.Result));
         Assert.Equal(result.Result.Outcome == Outcome.Queued, result.WaitIndex != 0);
-        // The order of several grants within one entry is unspecified. It only has to be the same on all replicas.
+        // Sort before comparing. When one log entry ends several waits, their order is unspecified and only has to be
+        // the same on all replicas.
         Assert.Equal(
             model.WaitsEnded.OrderBy(e => e.Entry),
             group.Effects.WaitsEnded.Select(e => (e.EntryIndex, Answer.Of(e.Result))).OrderBy(e => e.EntryIndex));

@@ -24,7 +24,7 @@ public sealed class UpgradeableLockTests
     {
         _group.Acquire(_a, Group.Shared("x"));
         Assert.Equal(Outcome.Granted, _group.Acquire(_b, Upgradeable("x")).Result.Outcome);
-        Group.IsRefused(_group.Acquire(_c, Upgradeable("x")), ErrorCode.LockNotAcquired);
+        Group.IsRejected(_group.Acquire(_c, Upgradeable("x")), ErrorCode.LockNotAcquired);
 
         Assert.Equal(Outcome.Granted, _group.Acquire(_c, Group.Shared("x")).Result.Outcome);
         Assert.Equal([false, true, false], _group.Lock("x")!.Holders.Select(holder => holder.Upgradeable));
@@ -39,7 +39,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void An_upgrade_is_granted_before_all_waiters_as_soon_as_the_readers_have_released()
+    public void A_lock_upgrade_is_granted_before_all_waiters_as_soon_as_the_other_readers_have_released()
     {
         _group.Acquire(_a, Group.Shared("x"));
         long token = _group.Acquire(_b, Upgradeable("x")).Result.Token;
@@ -59,7 +59,7 @@ public sealed class UpgradeableLockTests
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
-        Group.IsRefused(_group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
+        Group.IsRejected(_group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)), ErrorCode.UpgradeInProgress);
 
         _group.Release(_b, "x");
         Assert.Equal(Outcome.Granted, _group.Acquire(_a, Group.Upgrade("x", Group.Unbounded)).Result.Outcome);
@@ -90,13 +90,13 @@ public sealed class UpgradeableLockTests
 
         Assert.True(Assert.Single(copy.Lock("x")!.Holders) is { Shared: true, Upgradeable: true });
         copy = copy.Copy();
-        Group.IsRefused(copy.Acquire(_b, Upgradeable("x")), ErrorCode.LockNotAcquired);
+        Group.IsRejected(copy.Acquire(_b, Upgradeable("x")), ErrorCode.LockNotAcquired);
         Assert.Equal(Outcome.Granted, copy.Acquire(_b, Group.Shared("x")).Result.Outcome);
-        Group.IsRefused(copy.Acquire(_b, Group.Upgrade("x")), ErrorCode.UpgradeInProgress);
+        Group.IsRejected(copy.Acquire(_b, Group.Upgrade("x")), ErrorCode.UpgradeInProgress);
     }
 
     [Fact]
-    public void Releasing_an_upgradeable_lock_ends_its_upgrade_and_ending_the_session_releases_the_lock()
+    public void Releasing_an_upgradeable_lock_fails_its_pending_upgrade_and_ending_the_session_releases_the_lock()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
@@ -120,7 +120,7 @@ public sealed class UpgradeableLockTests
         Assert.Equal((token, 2), (again.Token, again.Holds));
 
         _group.Acquire(_b, Group.Shared("x"));
-        Group.IsRefused(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.LockAlreadyHeld);
+        Group.IsRejected(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.LockAlreadyHeld);
     }
 
     [Fact]
@@ -130,14 +130,15 @@ public sealed class UpgradeableLockTests
         _group.Acquire(_b, Upgradeable("y"));
         _group.Acquire(_a, Upgradeable("y", Group.Unbounded));
 
-        Group.IsRefused(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.DeadlockDetected);
+        Group.IsRejected(_group.Acquire(_b, Upgradeable("x", Group.Unbounded)), ErrorCode.DeadlockDetected);
     }
 
     /// <summary>
-    /// The group must behave like a version at that level, which rejects the request based on the fields that it knows.
+    /// A group at an earlier feature level must behave like an older Coordinator version. That version ignores the
+    /// unknown Upgradeable field and rejects the remaining request as invalid.
     /// </summary>
     [Fact]
-    public void A_group_at_an_earlier_level_rejects_upgradeable_locks_with_the_same_hash_as_an_older_version()
+    public void Group_at_an_earlier_feature_level_rejects_upgradeable_locks_exactly_like_an_older_version()
     {
         Group old = AtLevelBefore();
         Group older = AtLevelBefore();
@@ -146,15 +147,15 @@ public sealed class UpgradeableLockTests
         AcquireLock asSeenThen = Upgradeable("x");
         asSeenThen.Upgradeable = false;
 
-        Group.IsRefused(old.Acquire(session, Upgradeable("x")), ErrorCode.InvalidRequest);
-        Group.IsRefused(older.Acquire(session, asSeenThen), ErrorCode.InvalidRequest);
+        Group.IsRejected(old.Acquire(session, Upgradeable("x")), ErrorCode.InvalidRequest);
+        Group.IsRejected(older.Acquire(session, asSeenThen), ErrorCode.InvalidRequest);
 
         Assert.Equal(older.State.Hash, old.State.Hash);
         Assert.Equal(older.Snapshot(), old.Copy().Snapshot());
     }
 
     [Fact]
-    public void Only_an_upgradeable_acquire_requires_the_UpgradeableLocks_feature_level()
+    public void Only_acquiring_an_upgradeable_lock_requires_the_UpgradeableLocks_feature_level()
     {
         Assert.Equal(FeatureLevels.UpgradeableLocks, FeatureLevels.Required(new Command { AcquireLock = Upgradeable("x") }));
         Assert.Equal(FeatureLevels.First, FeatureLevels.Required(new Command { AcquireLock = Group.Upgrade("x") }));

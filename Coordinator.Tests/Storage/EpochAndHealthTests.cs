@@ -6,7 +6,9 @@ using Coordinator.Tests.Postgres;
 
 namespace Coordinator.Tests.Storage;
 
-/// <summary>Tests the shared epoch read of rule 6 and the database checks of rule 7.</summary>
+/// <summary>
+/// Tests the query that reads the epochs of all peers (safety rule 6) and the database health checks (safety rule 7).
+/// </summary>
 public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly TimeSpan Often = TimeSpan.FromMilliseconds(50);
@@ -33,12 +35,12 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         await ActivateAsync(database);
         await database.ReadEpochsAsync();
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
-        long answered = proxy.AnsweredBytes;
+        long responded = proxy.CompletedBytes;
 
         // Another activation takes over after the first SELECT has executed but before its response arrives.
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         Task<EpochReading?> early = database.ReadEpochsAsync();
-        await UntilAsync(() => Task.FromResult(proxy.AnsweredBytes > answered), "the first response at the proxy");
+        await UntilAsync(() => Task.FromResult(proxy.CompletedBytes > responded), "the first response at the proxy");
         await ActivateAsync(await OpenAsync());
         Task<EpochReading?>[] late = [database.ReadEpochsAsync(), database.ReadEpochsAsync()];
         proxy.Release();
@@ -54,7 +56,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await database.ReadEpochsAsync();
-        proxy.HoldAnswers();
+        proxy.HoldResponses();
         Task<EpochReading?> reading = database.ReadEpochsAsync();
         proxy.CutClients();
 
@@ -71,7 +73,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
         {
             await ExecuteAsync("ALTER SYSTEM SET full_page_writes = off");
             await ExecuteAsync("SELECT pg_reload_conf()");
-            await UntilAsync(() => Task.FromResult(database.Health.Refusals.Count > 0), "the refusal");
+            await UntilAsync(() => Task.FromResult(database.Health.Refusals.Count > 0), "the health check to reject the server");
 
             Assert.Contains("full_page_writes", database.Health.Refusals[0], StringComparison.Ordinal);
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 1, null, Entry(11))));
@@ -90,7 +92,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Rejected_server_is_used_again_soon_after_it_is_fixed_without_waiting_for_the_regular_check()
+    public async Task Rejected_PostgreSQL_server_is_used_again_soon_after_its_settings_are_fixed()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenAsync(Options(), time);
@@ -104,7 +106,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
                     time.EndMinute();
                     return Task.FromResult(database.Health.Refusals.Count > 0);
                 },
-                "the refusal");
+                "the health check to reject the server");
         }
         finally
         {
@@ -148,7 +150,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Health_reports_hidden_snapshots_until_the_role_is_allowed_to_read_statistics()
+    public async Task Health_check_reports_that_MVCC_snapshots_are_hidden_until_the_role_can_read_statistics()
     {
         string role = $"{Database}_plain";
         await ExecuteAsync($"CREATE ROLE {role} LOGIN PASSWORD 'plain'");
@@ -194,7 +196,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     [InlineData("pg_stat_replication", "backend_xmin")]
     public async Task Old_snapshot_held_by_a_standby_or_replication_slot_raises_the_alarm(string view, string column)
     {
-        // Shadow the server's own view, which would need a real standby.
+        // Replace PostgreSQL's system view with a fake one, because filling the real view would require a standby.
         await ExecuteAsync($"CREATE TABLE public.held (id xid); CREATE VIEW public.{view} AS SELECT id AS {column} FROM public.held");
         PeerDatabaseOptions options = Options();
         PeerDatabase database = await OpenBootstrappedAsync(options with
@@ -231,12 +233,12 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     public void Each_unsafe_server_setting_has_its_own_rejection_message()
     {
         var safe = new ServerRequirements("on", "on", "on", false, 7, 7, "0", 150000);
-        Assert.Empty(safe.Refusals());
+        Assert.Empty(safe.Rejections());
 
-        Assert.Contains("PostgreSQL 14", Assert.Single((safe with { ServerVersion = 130012 }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("standby", Assert.Single((safe with { InRecovery = true }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { BackendId = 8 }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { SynchronousCommit = "off" }).Refusals()), StringComparison.Ordinal);
-        Assert.Contains("pooler", Assert.Single((safe with { StatementTimeout = "30s" }).Refusals()), StringComparison.Ordinal);
+        Assert.Contains("PostgreSQL 14", Assert.Single((safe with { ServerVersion = 130012 }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("standby", Assert.Single((safe with { InRecovery = true }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { BackendId = 8 }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { SynchronousCommit = "off" }).Rejections()), StringComparison.Ordinal);
+        Assert.Contains("pooler", Assert.Single((safe with { StatementTimeout = "30s" }).Rejections()), StringComparison.Ordinal);
     }
 }

@@ -19,7 +19,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
 {
     protected const long SnapshotIndex = 10;
     protected static readonly byte[] SnapshotData = Encoding.UTF8.GetBytes("the first snapshot");
-    protected static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    protected static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
     private readonly List<IAsyncDisposable> _opened = [];
 
@@ -96,7 +96,8 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     }
 
     /// <summary>
-    /// Applies all schema steps as if they were confirmed, because the snapshots in these tests have no feature level.
+    /// Applies all schema migration steps regardless of the feature level that they require, because the snapshots in
+    /// these tests have no feature level.
     /// </summary>
     protected Task TakeAllStepsAsync() => Migrator.MigrateAsync(Admin, [.. SchemaMigrations.Steps.Select(step => new SchemaStep(step.Sql))]);
 
@@ -119,7 +120,10 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
     protected static LoadedPeer Activated(ActivationResult result) =>
         Assert.IsType<ActivationResult.Activated>(result).Peer;
 
-    /// <summary>Creates the write with the given one-based <paramref name="number"/> of an activation.</summary>
+    /// <summary>
+    /// Creates a write for the peer. <paramref name="number"/> is the one-based position of the write within the peer's
+    /// activation.
+    /// </summary>
     protected static PeerWrite Write(LoadedPeer peer, int number = 1, HardState? state = null, params Entry[] entries) =>
         new()
         {
@@ -150,7 +154,7 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         long started = Stopwatch.GetTimestamp();
         while (!await condition())
         {
-            Assert.True(Stopwatch.GetElapsedTime(started) < Patience, $"Timed out after {Patience} waiting for: {what}");
+            Assert.True(Stopwatch.GetElapsedTime(started) < WaitTimeout, $"Timed out after {WaitTimeout} waiting for: {what}");
             await Task.Delay(5);
         }
     }

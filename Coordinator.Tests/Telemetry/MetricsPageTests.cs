@@ -14,7 +14,7 @@ public sealed partial class MetricsPageTests
     public void Shipped_alerts_and_dashboards_query_only_existing_metrics(string file, int atLeast)
     {
         IReadOnlySet<string> series = Instruments.PrometheusSeries();
-        // Exclude label names, which have no unit and at most two words.
+        // Exclude label names such as coordinator_group, which match the same pattern as metric names.
         string[] asked = [.. Asked().Matches(Read(file)).Select(match => match.Value).Distinct().Where(name => !IsLabel(name))];
         Assert.InRange(asked.Length, atLeast, 1000);
         Assert.Empty(asked.Except(series));

@@ -32,7 +32,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task Native_request_creates_a_server_span_under_the_client_span_under_the_caller_span()
+    public async Task Client_request_creates_nested_caller_client_and_server_spans()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
@@ -49,7 +49,7 @@ public sealed class SpansTests : IDisposable
     }
 
     [Fact]
-    public async Task Periodic_instance_reports_create_no_span()
+    public async Task Periodic_status_reports_of_application_instances_create_no_span()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         await using CoordinatorClient client = new(silo.Address.ToString());
@@ -71,19 +71,19 @@ public sealed class SpansTests : IDisposable
         Guid mark = Guid.NewGuid();
         foreach (string parent in (string[])["", "00-nonsense"])
         {
-            ServerFrame answer = await client.AskAsync(new ClientFrame
+            ServerFrame response = await client.AskAsync(new ClientFrame
             {
                 CorrelationId = 1,
                 TraceParent = parent,
                 Query = new Query { GetConfig = new GetConfig { Key = $"{mark}" } },
             });
-            Assert.Equal(ErrorCode.KeyNotFound, answer.Query.Error);
+            Assert.Equal(ErrorCode.KeyNotFound, response.Query.Error);
         }
         Assert.Contains(_ended, span => span.OperationName == "GetConfig" && span.ParentSpanId == default);
     }
 
     [Fact]
-    public async Task Http_request_creates_a_child_span_named_after_its_route_and_a_health_check_creates_none()
+    public async Task Http_requests_other_than_health_checks_create_a_child_span_named_after_the_route()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         using Activity caller = _callers.StartActivity("work")!;
@@ -107,13 +107,13 @@ public sealed class SpansTests : IDisposable
     /// </summary>
     private async Task<Activity[]> EndedAsync(Activity caller, int count)
     {
-        using CancellationTokenSource patience = new(HttpTestSilo.Patience);
+        using CancellationTokenSource timeout = new(HttpTestSilo.WaitTimeout);
         while (true)
         {
             Activity[] ended = [.. _ended.Where(span => span.TraceId == caller.TraceId && span.Recorded && span.Source.Name != "System.Net.Http")];
             if (ended.Length >= count)
                 return ended;
-            await Task.Delay(5, patience.Token);
+            await Task.Delay(5, timeout.Token);
         }
     }
 }

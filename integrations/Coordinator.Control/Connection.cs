@@ -11,12 +11,15 @@ internal static class Connection
 {
     private static readonly Option<string[]> Endpoints = new("--endpoint", "-e", "--url")
     {
-        Description = $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} (comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
+        Description =
+            $"A server address. Repeat the option for several servers. The default is {ClientEnvironment.EndpointsVariable} "
+            + $"(comma-separated), or {CoordinatorClientOptions.DefaultEndpoint}.",
         HelpName = "url",
         Recursive = true,
     };
 
-    // There is no option for the token itself, because process arguments are visible to other users of the machine.
+    // The token can be passed only in a file or an environment variable, because command-line arguments are visible to
+    // other users of the machine.
     private static readonly Option<string?> TokenFile = new("--token-file")
     {
         Description = $"A file that contains the access token, read for each connection. The default is the token in {ClientEnvironment.TokenVariable}.",
@@ -26,20 +29,22 @@ internal static class Connection
 
     private static readonly Option<string?> Authority = new("--ca")
     {
-        Description = $"The PEM file of the authority that signed the servers' certificates. The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
+        Description =
+            $"The PEM file of the authority that signed the servers' certificates. "
+            + $"The default is {ClientEnvironment.AuthorityVariable}, or the system trust store.",
         HelpName = "file",
         Recursive = true,
     };
 
-    private static readonly Option<TimeSpan?> Patience = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
+    private static readonly Option<TimeSpan?> WaitTimeout = Durations.Option("--timeout", "How long to wait for a response. The default is 10 seconds.");
 
     public static void AddOptions(RootCommand root)
     {
-        Patience.Recursive = true;
+        WaitTimeout.Recursive = true;
         root.Add(Endpoints);
         root.Add(TokenFile);
         root.Add(Authority);
-        root.Add(Patience);
+        root.Add(WaitTimeout);
     }
 
     public static CoordinatorClient Open(ParseResult parsed, TimeSpan? ttl = null, ILoggerFactory? log = null)
@@ -67,15 +72,15 @@ internal static class Connection
         options.CertificateAuthority = parsed.GetValue(Authority) ?? options.CertificateAuthority;
         if (parsed.GetValue(TokenFile) is { } file)
         {
-            // Read the file now to report an invalid token immediately. Read it again for each connection, because a
-            // long-running command can outlive a rotated token.
+            // Read the token file now to report an invalid token immediately. The file is read again for each
+            // connection, because the token may be rotated while a long-running command is active.
             if (AccessToken.Problem(File.ReadAllText(file)) is { } problem)
                 throw new ArgumentException($"{file}: {problem}");
             options.Token = null;
             options.TokenProvider = cancelled => File.ReadAllTextAsync(file, cancelled);
         }
         options.ClientName = $"coordctl {Environment.UserName}@{Environment.MachineName}/{Environment.ProcessId}";
-        options.RequestTimeout = parsed.GetValue(Patience) ?? options.RequestTimeout;
+        options.RequestTimeout = parsed.GetValue(WaitTimeout) ?? options.RequestTimeout;
         return options;
     }
 }

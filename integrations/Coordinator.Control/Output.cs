@@ -15,8 +15,10 @@ internal static class Output
     private const int WidthOfFiles = 10_000;
     private const int PipeError = 32;
 
-    /// <summary>Names are not truncated below this length, because they would be unrecognizable.</summary>
-    private const int CutMin = 8;
+    /// <summary>
+    /// The minimum width to which a table column is truncated. Shorter names would be unrecognizable.
+    /// </summary>
+    private const int MinCut = 8;
 
     private static readonly Option<bool> Json = new("--json") { Description = "Prints the output as JSON.", Recursive = true };
 
@@ -33,13 +35,13 @@ internal static class Output
     /// Replaces the console writer with one that throws on a broken pipe. .NET's writer ignores it, so a command with
     /// endless output would never exit.
     /// </summary>
-    public static void NoticeBrokenPipe()
+    public static void EnableBrokenPipeDetection()
     {
         if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
             return;
         FileStream output = new(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0);
-        // Keep the console writer for files. Only that writer advances the file offset, which may be shared with other
-        // processes.
+        // Keep the default console writer if the output is a file. Only that writer advances the file offset, which may
+        // be shared with other processes.
         if (!output.CanSeek)
             Console.SetOut(new StreamWriter(output) { AutoFlush = true });
     }
@@ -71,12 +73,14 @@ internal static class Output
         IAnsiConsole console = AnsiConsole.Create(new AnsiConsoleSettings
         {
             Out = new AnsiConsoleOutput(Console.Out),
-            // The default enrichers treat a CI build as a color terminal, even if the output is redirected.
+            // Disable Spectre.Console's default enrichers, because they treat a CI build as a color terminal even if
+            // the output is redirected.
             Enrichment = new ProfileEnrichment { UseDefaultEnrichers = false },
         });
         if (Console.IsOutputRedirected)
             console.Profile.Width = WidthOfFiles;
-        console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows).Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
+        console.Write(TableOf(columns, isCut ? Cut(columns, rows, console.Profile.Width) : rows)
+            .Border(Console.IsOutputRedirected ? TableBorder.None : TableBorder.Rounded));
     }
 
     /// <summary>
@@ -108,7 +112,7 @@ internal static class Output
         for (; surplus > 0 && words.Length > 0; surplus--)
         {
             int widest = words.MaxBy(i => widths[i]);
-            if (widths[widest] <= Math.Max(CutMin, columns[widest].Length))
+            if (widths[widest] <= Math.Max(MinCut, columns[widest].Length))
                 break;
             widths[widest]--;
         }

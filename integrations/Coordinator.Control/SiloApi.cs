@@ -11,8 +11,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>
-/// A client for the HTTP interface, for operations that the .NET client lacks. It tries each server in turn. A request
-/// that may have been applied is resent only if it is idempotent.
+/// A client for the server's HTTP interface, for operations that the .NET client does not provide. It tries the
+/// configured servers one after another. A request that may have been applied is resent only if it is idempotent.
 /// </summary>
 internal sealed class SiloApi : IDisposable
 {
@@ -33,10 +33,10 @@ internal sealed class SiloApi : IDisposable
 
     /// <summary>Reads all pages of a listing.</summary>
     /// <param name="path">The path, including a query string.</param>
-    /// <param name="next">Returns the cursor for the page after an item.</param>
+    /// <param name="next">Given the last item of a page, returns the cursor for the next page.</param>
     /// <param name="after">The initial cursor, or null to start at the beginning.</param>
     /// <param name="cursor">
-    /// The name of the cursor parameter, which differs for listings that go backward in time.
+    /// The name of the cursor's query parameter. Listings that go backward in time use "before".
     /// </param>
     public async Task<List<JsonNode>> ListAsync(
         string path, string items, Func<JsonNode, string> next, string? after, CancellationToken cancelled, string cursor = "after")
@@ -62,22 +62,24 @@ internal sealed class SiloApi : IDisposable
     public async Task<JsonObject> AskAsync(HttpMethod method, string path, JsonNode? body, bool isRepeatable, CancellationToken cancelled)
     {
         long begun = Stopwatch.GetTimestamp();
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
-        patience.CancelAfter(_options.RequestTimeout);
+        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancelled);
+        timeout.CancelAfter(_options.RequestTimeout);
         string reason = "the request timed out";
-        // Prefer a server's error response to another server's connection failure, because it is more informative.
-        CoordinatorException? refused = null;
+        // Remember the last error response. If all servers fail, it is reported instead of a connection failure,
+        // because it is more informative.
+        CoordinatorException? rejected = null;
         bool mayBeDone = false;
         while (Stopwatch.GetElapsedTime(begun) < _options.RequestTimeout)
         {
             foreach (string endpoint in _options.Endpoints)
             {
                 using HttpRequestMessage request = new(method, endpoint.TrimEnd('/') + path);
-                // A request without a body gets an empty one, so that it also records whether it was sent.
+                // Give every request except GET a SentContent body, even an empty one, because that object records
+                // whether the request was sent.
                 SentContent? change = method == HttpMethod.Get ? null : new SentContent(body?.ToJsonString() ?? "");
                 request.Content = change;
                 // Limit each attempt, so that an unresponsive server does not use up the time for the other servers.
-                using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(patience.Token);
+                using CancellationTokenSource turn = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token);
                 if (isRepeatable)
                     turn.CancelAfter(_options.RequestTimeout / _options.Endpoints.Count);
                 try
@@ -86,12 +88,12 @@ internal sealed class SiloApi : IDisposable
                     string text = await response.Content.ReadAsStringAsync(turn.Token);
                     if (response.IsSuccessStatusCode)
                         return JsonNode.Parse(text) as JsonObject ?? throw new JsonException("The response is not a JSON object.");
-                    CoordinatorException refusal = RefusalOf(response.StatusCode, text);
+                    CoordinatorException rejection = RejectionOf(response.StatusCode, text);
                     if (response.StatusCode == HttpStatusCode.GatewayTimeout ? !isRepeatable : response.StatusCode != HttpStatusCode.ServiceUnavailable)
-                        throw refusal;
+                        throw rejection;
                     mayBeDone |= change is not null && response.StatusCode == HttpStatusCode.GatewayTimeout;
-                    reason = refusal.Message;
-                    refused = refusal.Code == ErrorCode.Internal ? refused : refusal;
+                    reason = rejection.Message;
+                    rejected = rejection.Code == ErrorCode.Internal ? rejected : rejection;
                 }
                 catch (HttpRequestException e)
                 {
@@ -107,31 +109,34 @@ internal sealed class SiloApi : IDisposable
                     throw new IOException($"{endpoint} returned an invalid response and does not appear to be a Coordinator server. {e.Message}", e);
                 }
                 if (mayBeDone && !isRepeatable)
-                    throw new CoordinatorOutcomeUnknownException($"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
+                    throw new CoordinatorOutcomeUnknownException(
+                        $"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
             }
             await Task.Delay(BetweenRounds, cancelled);
         }
         string silos = string.Join(", ", _options.Endpoints);
-        reason = refused is null ? reason : $"{refused.Code}. {refused.Message}".TrimEnd();
+        reason = rejected is null ? reason : $"{rejected.Code}. {rejected.Message}".TrimEnd();
         throw mayBeDone
-            ? new CoordinatorOutcomeUnknownException($"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
-            : new CoordinatorTimeoutException($"No server {(refused is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = refused?.Code };
+            ? new CoordinatorOutcomeUnknownException(
+                $"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
+            : new CoordinatorTimeoutException(
+                $"No server {(rejected is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = rejected?.Code };
     }
 
-    private static CoordinatorException RefusalOf(HttpStatusCode status, string problem)
+    private static CoordinatorException RejectionOf(HttpStatusCode status, string problem)
     {
         JsonNode? json = problem.StartsWith('{') ? JsonNode.Parse(problem) : null;
         return Enum.TryParse(json?["code"]?.GetValue<string>(), out ErrorCode code)
-            ? Refusal.Of(code, json?["detail"]?.GetValue<string>() ?? "")
-            // The response is from a proxy that forwarded the request, or from a server that is starting.
+            ? Rejection.Of(code, json?["detail"]?.GetValue<string>() ?? "")
+            // The response has no known error code, so it comes from a proxy or from a server that is still starting.
             : new CoordinatorException(
                 status == HttpStatusCode.GatewayTimeout ? ErrorCode.OutcomeUnknown : ErrorCode.Internal,
                 json?["detail"]?.GetValue<string>() ?? $"The server responded with {(int)status} {status}.");
     }
 
     /// <summary>
-    /// JSON content that records whether a server may have received it. The content is written as soon as a connection
-    /// exists.
+    /// JSON request content that records whether a server may have received it. HttpClient serializes the content only
+    /// after it has a connection, so content that was never serialized was not sent.
     /// </summary>
     private sealed class SentContent : ByteArrayContent
     {

@@ -49,8 +49,10 @@ internal static partial class TimeText
             throw new FormatException($"{local:yyyy-MM-dd HH:mm} does not exist in {zone.Id} because the clocks were set forward.");
         if (zone.IsAmbiguousTime(local))
         {
-            string[] both = [.. zone.GetAmbiguousTimeOffsets(local).OrderDescending().Select(one => new DateTimeOffset(local, one).ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture))];
-            throw new FormatException($"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
+            string[] both = [.. zone.GetAmbiguousTimeOffsets(local).OrderDescending()
+                .Select(one => new DateTimeOffset(local, one).ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture))];
+            throw new FormatException(
+                $"{local:yyyy-MM-dd HH:mm} is ambiguous in {zone.Id} because the clocks were set back. Use \"{both[0]}\" or \"{both[1]}\".");
         }
         return new ReadTime(new DateTimeOffset(local, zone.GetUtcOffset(local)), zone, IsMachines: named is null);
     }
@@ -69,7 +71,8 @@ internal static partial class TimeText
             return now.Date + clock <= now ? now.Date + clock : now.Date.AddDays(-1) + clock;
         if (day is not null)
             return words.Length == 0 ? day : ClockOf(words) is { } then ? day + then : null;
-        // The date ends at a space or at the end of the text.
+        // Try each prefix of the text that ends at a word boundary as the date, longest first. The rest is the time of
+        // day.
         for (int end = words.Length; end > 0; end = words.LastIndexOf(' ', end - 1))
         {
             if (!DateTime.TryParseExact(words[..end], Dates, CultureInfo.InvariantCulture, Loosely, out DateTime date))
@@ -93,7 +96,9 @@ internal static partial class TimeText
             if (offset.Groups["sign"].Length == 0)
                 return (TimeSpan.Zero, null);
             TimeSpan size = new(Number("hours"), Number("minutes"), 0);
-            return size.TotalHours <= 14 ? (offset.Groups["sign"].Value == "-" ? -size : size, null) : throw new FormatException($"A UTC offset of {size.TotalHours} hours is out of range.");
+            return size.TotalHours <= 14
+                ? (offset.Groups["sign"].Value == "-" ? -size : size, null)
+                : throw new FormatException($"A UTC offset of {size.TotalHours} hours is out of range.");
 
             int Number(string part) => offset.Groups[part].Success ? int.Parse(offset.Groups[part].ValueSpan, CultureInfo.InvariantCulture) : 0;
         }
@@ -113,8 +118,9 @@ internal static partial class TimeText
     [GeneratedRegex(@"^(?<duration>.+?)\s+ago$|^(?<duration>[^:]+[a-z])$", RegexOptions.IgnoreCase)]
     private static partial Regex Ago();
 
-    // Match an offset only after a time of day, so that the end of 2026-12-20 is not mistaken for one.
-    [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$", RegexOptions.IgnoreCase)]
+    // Match a UTC offset only after a time of day, so that the "-20" in 2026-12-20 is not mistaken for an offset.
+    [GeneratedRegex(@"(?<=:\d\d(?:[.]\d+)?|[ap]m)\s*(?:Z|UTC|GMT)?(?<sign>[+-])(?<hours>\d{1,2}):?(?<minutes>\d\d)?$|(?<=\d)\s*(?:Z|UTC|GMT)(?<sign>)$",
+        RegexOptions.IgnoreCase)]
     private static partial Regex Offset();
 }
 

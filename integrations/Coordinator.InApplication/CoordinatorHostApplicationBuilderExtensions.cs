@@ -49,7 +49,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
                 options.ReadAgain = () => configuration.GetConnectionString(connectionName);
             },
             configure,
-            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, or ConnectionStrings__{connectionName} in the environment.");
+            $"The connection string \"{connectionName}\" was not found. Set ConnectionStrings:{connectionName} in appsettings.json, "
+            + $"or ConnectionStrings__{connectionName} in the environment.");
     }
 
     /// <summary>
@@ -104,12 +105,14 @@ public static class CoordinatorHostApplicationBuilderExtensions
         return Add(
             builder,
             (options, _, services) => options.DataSource = dataSource(services ?? throw new InvalidOperationException(
-                "The data source cannot be resolved from services, because settings are loaded before the services are built. Pass AddCoordinator the data source itself or the name of a connection string.")),
+                "The data source cannot be resolved from services, because settings are loaded before the services are built. "
+                + "Pass AddCoordinator the data source itself or the name of a connection string.")),
             configure, NoDataSource);
     }
 
     private static IHostApplicationBuilder Add(
-        IHostApplicationBuilder builder, Action<InstanceOptions, IConfiguration, IServiceProvider?> connect, Action<InstanceOptions>? configure, string noDatabase)
+        IHostApplicationBuilder builder, Action<InstanceOptions, IConfiguration, IServiceProvider?> connect,
+        Action<InstanceOptions>? configure, string noDatabase)
     {
         ArgumentNullException.ThrowIfNull(builder);
         if (builder.Services.Any(service => service.ServiceType == typeof(InstanceSilo)))
@@ -119,7 +122,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
             {
                 IConfiguration configuration = services.GetRequiredService<IConfiguration>();
                 connect(options, configuration, services);
-                // Read from the configuration, so that an operator can enable it for one start without a code change.
+                // Read TrustStorage from the configuration, so that an operator can enable it for one start without a
+                // code change.
                 options.TrustStorage = configuration.GetValue("Coordinator:TrustStorage", false);
                 configure?.Invoke(options);
             })
@@ -136,9 +140,11 @@ public static class CoordinatorHostApplicationBuilderExtensions
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton<KnownOutage>();
         builder.Services.AddSingleton<InstanceSilo>();
-        // Start first and stop last, because other hosted services may need locks to start.
+        // Insert the silo as the first hosted service, so that it starts first and stops last. Other hosted services
+        // may need locks while they start.
         builder.Services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(services => services.GetRequiredService<InstanceSilo>()));
-        // These services are for MapCoordinator, which accepts the application's own AllowedHosts.
+        // Register the services that MapCoordinator needs. Its endpoint accepts the host names in the application's own
+        // AllowedHosts setting.
         builder.Services.AddInterfaceServices().Configure<IConfiguration>((options, configuration) => options.AllowedHosts =
             configuration["AllowedHosts"]?.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is { Length: > 0 } hosts
                 ? hosts : ["*"]);

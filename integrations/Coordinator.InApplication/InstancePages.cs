@@ -11,15 +11,19 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Serves the silo's interfaces as an endpoint of the application. All requests are rejected until the application has
-/// configured authorization.
+/// Serves Coordinator's console and its HTTP and WebSocket interfaces as an endpoint of the application. All requests
+/// are rejected until the application has configured authorization.
 /// </summary>
 internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder endpoints)
 {
     private const string Forgotten =
-        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
+        "No authorization is configured for the Coordinator endpoint. Call app.MapCoordinator().RequireAuthorization(), "
+        + "with a policy if not every user should have access. To allow everyone who can reach it, call .AllowAnonymous() instead.";
 
-    /// <summary>The item that ASP.NET Core sets when the authorization middleware has processed the endpoint.</summary>
+    /// <summary>
+    /// The key that ASP.NET Core adds to <c>HttpContext.Items</c> when the authorization middleware has processed the
+    /// endpoint.
+    /// </summary>
     private const string AuthorizationRan = "__AuthorizationMiddlewareWithEndpointInvoked";
 
     private volatile Pipeline? _pipeline;
@@ -27,14 +31,15 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     public async Task ServeAsync(HttpContext context)
     {
         Endpoint endpoint = context.GetEndpoint()!;
-        if (!await IsDecidedAsync(endpoint, context))
+        if (!await IsAuthorizationConfiguredAsync(endpoint, context))
         {
             await Problems.WriteAsync(context, ErrorCode.PermissionDenied, Forgotten);
             return;
         }
         HttpRequest request = context.Request;
         (PathString pathBase, PathString path) = (request.PathBase, request.Path);
-        // The last route segment is the catch-all path, which the interfaces parse themselves.
+        // Move the route prefix into PathBase. The prefix is every route segment except the last, which is the
+        // catch-all path that Coordinator's own router parses.
         int length = LengthOf(path.Value ?? "", ((RouteEndpoint)endpoint).RoutePattern.PathSegments.Count - 1);
         request.PathBase = pathBase.Add(path.Value![..length]);
         request.Path = path.Value[length..];
@@ -49,10 +54,10 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     }
 
     /// <summary>
-    /// Returns whether authorization is configured. ASP.NET Core enforces an endpoint's requirements before it calls
-    /// the endpoint.
+    /// Returns whether the application has configured authorization for the endpoint. This method does not evaluate the
+    /// policy, because ASP.NET Core enforces it before it calls the endpoint.
     /// </summary>
-    private static async Task<bool> IsDecidedAsync(Endpoint endpoint, HttpContext context) =>
+    private static async Task<bool> IsAuthorizationConfiguredAsync(Endpoint endpoint, HttpContext context) =>
         endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null || endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null
         || (context.Items.ContainsKey(AuthorizationRan)
             && await context.RequestServices.GetRequiredService<IAuthorizationPolicyProvider>().GetFallbackPolicyAsync() is not null);
@@ -66,20 +71,20 @@ internal sealed class InstancePages(InstanceSilo silo, IEndpointRouteBuilder end
     }
 
     /// <summary>
-    /// Returns the request pipeline, which is rebuilt when the silo is replaced or its cluster becomes known.
+    /// Returns the request pipeline, which is rebuilt when the silo is replaced or when the cluster id becomes known.
     /// </summary>
     private Pipeline PipelineOf(SiloHost? host)
     {
-        bool isFounded = host?.IsFounded == true;
-        if (_pipeline is { } known && known.Host == host && known.IsFounded == isFounded)
+        bool isBootstrapped = host?.IsBootstrapped == true;
+        if (_pipeline is { } known && known.Host == host && known.IsBootstrapped == isBootstrapped)
             return known;
         IApplicationBuilder made = endpoints.CreateApplicationBuilder();
         if (host is null)
             made.MapStarting();
         else
             host.ConfigureBehindApplication(made);
-        return _pipeline = new Pipeline(host, isFounded, made.Build());
+        return _pipeline = new Pipeline(host, isBootstrapped, made.Build());
     }
 
-    private sealed record Pipeline(SiloHost? Host, bool IsFounded, RequestDelegate Serve);
+    private sealed record Pipeline(SiloHost? Host, bool IsBootstrapped, RequestDelegate Serve);
 }

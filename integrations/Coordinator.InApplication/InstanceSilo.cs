@@ -15,13 +15,13 @@ using Microsoft.Extensions.Options;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Runs the silo inside an application instance. It has its own host and does not affect the application's own Orleans
-/// silo.
+/// Runs the Coordinator silo inside an application instance. The silo has its own .NET host and does not affect an
+/// Orleans silo of the application.
 /// </summary>
 /// <remarks>
 /// A failure of the silo never fails the application's startup or stops the application. If the silo cannot continue,
-/// for example after a long process pause, a new silo replaces it. It serves the application's other services until all
-/// of them have stopped.
+/// for example after a long process pause, a new silo replaces it. During shutdown, the silo keeps running until the
+/// application's other services have stopped.
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "The CancellationTokenSource has no timer, and its wait handle is not used.")]
 internal sealed class InstanceSilo(
@@ -29,27 +29,30 @@ internal sealed class InstanceSilo(
     IServiceProvider services, KnownOutage outage, ILoggerFactory loggers)
     : IHostedLifecycleService, IDisposable
 {
-    private static readonly TimeSpan StartMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MaxStart = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReadyInterval = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
-
-    /// <summary>Time for shutdown steps that need no database, such as notifying the other instances.</summary>
-    private static readonly TimeSpan LastPatience = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The retry delay after an error that only an operator can fix. Each attempt leaves a row in Orleans' membership
-    /// table for a week.
+    /// The time that is allowed for shutdown steps that need no database, such as notifying the other instances.
     /// </summary>
-    private static readonly TimeSpan RefusedPause = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan LastTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// The retry delay after an error that only an operator can fix. It is long because each attempt leaves a row in
+    /// Orleans' membership table for a week.
+    /// </summary>
+    private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _log = loggers.CreateLogger(InstanceLog.Category);
     private readonly CancellationTokenSource _stopping = new();
     private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
     private Task _runs = Task.CompletedTask;
 
-    // Created only once, because it tracks password changes relative to the configuration at application startup.
+    // Create this object only once. It picks up password changes only if it is created while the configuration still
+    // has the connection string from application startup.
     private InstanceDatabase? _database;
 
     /// <summary>The running host, or null if none is running.</summary>
@@ -60,20 +63,20 @@ internal sealed class InstanceSilo(
     /// <summary>Waits for a running silo and opens a connection to it for the application's client.</summary>
     public async Task<WebSocket> OpenSocketAsync(CancellationToken cancellationToken)
     {
-        (SiloHost host, Task<Guid> founded, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
-        return OwnConnection.Open(host.Groups, interfaces.Value, await founded.WaitAsync(cancellationToken), _log, ending);
+        (SiloHost host, Task<Guid> bootstrapped, CancellationToken ending) = await _running.Task.WaitAsync(cancellationToken);
+        return OwnConnection.Open(host.Groups, interfaces.Value, await bootstrapped.WaitAsync(cancellationToken), _log, ending);
     }
 
     /// <summary>
-    /// Starts the silo before the application's own services, so that they find it ready. If the database is
-    /// unavailable or the machine is busy, startup continues after <see cref="StartMax"/> and the first requests wait
-    /// instead.
+    /// Starts the silo before the application's own hosted services, so that locks and settings are available to them.
+    /// If the silo is not ready within <see cref="MaxStart"/>, for example because the database is unavailable,
+    /// application startup continues and the first requests wait instead.
     /// </summary>
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
         _runs = Task.Run(RunAsync, CancellationToken.None);
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(StartMax);
+        limit.CancelAfter(MaxStart);
         try
         {
             while (!(await _running.Task.WaitAsync(limit.Token)).Host.IsReady)
@@ -81,7 +84,7 @@ internal sealed class InstanceSilo(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            InstanceLog.IsNotReady(_log, StartMax);
+            InstanceLog.IsNotReady(_log, MaxStart);
         }
         settings.Follow(this);
     }
@@ -95,34 +98,35 @@ internal sealed class InstanceSilo(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Runs after all other services have stopped. It releases their locks and then notifies the other instances that
-    /// this instance is leaving.
+    /// Stops the silo after all other services have stopped. It releases their locks and then notifies the other
+    /// instances that this instance is leaving.
     /// </summary>
     /// <remarks>
-    /// It waits for up to the application's shutdown timeout, unless the database is unavailable, because Orleans would
-    /// retry recording the shutdown for a minute. The other instances then detect the exit themselves, and their epochs
-    /// fence whatever still runs here.
+    /// This method waits for up to the application's shutdown timeout. If the database is unavailable, it returns
+    /// early, because Orleans would keep trying to record the shutdown for a minute. The other instances then detect
+    /// the exit themselves. When they take over, they raise the storage epoch, which blocks any further writes from
+    /// this instance.
     /// </remarks>
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {
         Task ending = EndAsync();
-        for (bool isTold = false; !await EndsWithinAsync(ending, StopPatience, cancellationToken); isTold = true)
+        for (bool isReported = false; !await EndsWithinAsync(ending, StopTimeout, cancellationToken); isReported = true)
         {
             if (cancellationToken.IsCancellationRequested)
                 return;
             if (await FindFaultAsync(cancellationToken) is { } fault)
             {
                 InstanceLog.StopsWithoutDatabase(_log, fault);
-                await EndsWithinAsync(ending, LastPatience, cancellationToken);
+                await EndsWithinAsync(ending, LastTimeout, cancellationToken);
                 return;
             }
-            if (!isTold)
+            if (!isReported)
                 InstanceLog.StillStops(_log);
         }
     }
 
     /// <summary>
-    /// Cancels the silo. If the application's host failed to start, it is disposed without being stopped first.
+    /// Cancels the silo. This is needed because a host that failed to start is disposed without being stopped first.
     /// </summary>
     public void Dispose() => _stopping.Cancel();
 
@@ -156,17 +160,17 @@ internal sealed class InstanceSilo(
     private async Task RunAsync()
     {
         InstanceRun? run = null;
-        TimeSpan pause = PauseMin;
+        TimeSpan pause = MinPause;
         while (!_stopping.IsCancellationRequested)
         {
             long startedAt = Stopwatch.GetTimestamp();
-            bool isRefused = false;
+            bool isRejected = false;
             try
             {
                 run ??= new InstanceRun(options.Value, interfaces.Value, Database, environment.IsDevelopment(), loggers, ServeAsync, _stopping.Token);
                 await run.RunAsync();
                 // All instances are switching to the other connection mode, so restart immediately.
-                pause = PauseMin;
+                pause = MinPause;
                 continue;
             }
             catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -176,17 +180,18 @@ internal sealed class InstanceSilo(
             catch (Exception e)
             {
                 string hint = InstanceRun.IsAddressUnavailable(e)
-                    ? " If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to the address at which other instances can reach this instance." : "";
+                    ? " If each instance reaches the database through its own proxy, set options.Address in AddCoordinator to "
+                        + "the address at which other instances can reach this instance." : "";
                 // Log each distinct error once, not on every attempt.
                 if (!outage.Begun.IsCompleted || await outage.Begun != e.Message)
                     InstanceLog.TakesNoPart(_log, e.Message + hint);
                 outage.End();
                 outage.Begin(e.Message);
-                isRefused = InstanceRun.IsStorageRejected(e);
+                isRejected = InstanceRun.IsStorageRejected(e);
             }
-            pause = isRefused ? RefusedPause
-                : Stopwatch.GetElapsedTime(startedAt) > RefusedPause ? PauseMin
-                : ExponentialBackoff.GetDelay(pause, PauseMax, doublings: 1);
+            pause = isRejected ? RejectedPause
+                : Stopwatch.GetElapsedTime(startedAt) > RejectedPause ? MinPause
+                : ExponentialBackoff.GetDelay(pause, MaxPause, doublings: 1);
             // Add jitter, so that instances do not all retry at once after a shared failure.
             await Task.Delay(ExponentialBackoff.ApplyJitter(pause, Random.Shared), _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -196,7 +201,7 @@ internal sealed class InstanceSilo(
     private async Task ServeAsync(RunningHost running, CancellationTokenSource ending)
     {
         _running.SetResult(running);
-        Task outages = new InstanceOutages(Database, () => running.Host.IsReady, outage, _log).TellAsync(ending.Token);
+        Task outages = new InstanceOutages(Database, () => running.Host.IsReady, outage, _log).ReportAsync(ending.Token);
         try
         {
             await running.Host.Failed.WaitAsync(ending.Token);

@@ -9,7 +9,10 @@ namespace Coordinator.Benchmarks;
 /// </summary>
 internal static class FailoverBenchmark
 {
-    /// <summary>The recovery time before each failure, so that the previous failure does not affect it.</summary>
+    /// <summary>
+    /// The time for which the cluster runs normally before each injected failure, so that the previous failure does not
+    /// affect the measurement.
+    /// </summary>
     private static readonly TimeSpan RestTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan SilenceTime = TimeSpan.FromSeconds(6);
@@ -52,7 +55,7 @@ internal static class FailoverBenchmark
             {
                 await LongestWrite.UntilAsync(Task.Delay(RestTime, stopped), () => put(stopped));
                 int leader = await cluster.LeaderAsync(stopped);
-                TimeSpan without = await LongestWrite.UntilAsync(HurtAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
+                TimeSpan without = await LongestWrite.UntilAsync(InjectFailureAsync(cluster.PidOf(leader), isKilled), () => put(stopped));
                 longest.Add(without.TotalMilliseconds);
                 await cluster.RestartAsync(leader);
             }
@@ -60,7 +63,7 @@ internal static class FailoverBenchmark
         }
     }
 
-    private static async Task HurtAsync(int pid, bool isKilled)
+    private static async Task InjectFailureAsync(int pid, bool isKilled)
     {
         await ServerProcess.SignalAsync(pid, isKilled ? "KILL" : "STOP");
         await Task.Delay(SilenceTime);

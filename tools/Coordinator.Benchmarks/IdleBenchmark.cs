@@ -11,11 +11,12 @@ namespace Coordinator.Benchmarks;
 internal static class IdleBenchmark
 {
     /// <summary>
-    /// The time for startup work to finish, during which the groups quiesce and the databases complete their cleanup.
+    /// The delay before measuring, which lets the groups become idle and the databases complete their cleanup after
+    /// startup.
     /// </summary>
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(60);
 
-    private static readonly TimeSpan SpreadTimeMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxSpreadTime = TimeSpan.FromMinutes(10);
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -36,7 +37,7 @@ internal static class IdleBenchmark
             Console.Error.WriteLine("idle requires Linux, because it reads /proc.");
             return 2;
         }
-        Console.WriteLine($"{"groups",8} {"start s",9} {"spread s",9} {"silos % of a core",19} {"PostgreSQL % of a core",23} {"MiB a silo",12}");
+        Console.WriteLine($"{"groups",8} {"start s",9} {"balance s",9} {"silos % of a core",19} {"PostgreSQL % of a core",23} {"MiB per silo",12}");
         double one = await MeasureAsync(1, TimeSpan.FromSeconds(seconds));
         double many = await MeasureAsync(groups, TimeSpan.FromSeconds(seconds));
         if (groups > 1)
@@ -84,14 +85,14 @@ internal static class IdleBenchmark
     private static async Task SpreadAsync(SiloUnderTest silo)
     {
         using var http = new HttpClient();
-        using var patience = new CancellationTokenSource(SpreadTimeMax);
+        using var timeout = new CancellationTokenSource(MaxSpreadTime);
         while (true)
         {
-            using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(silo.Address + "/v1/status"), patience.Token));
+            using JsonDocument status = JsonDocument.Parse(await http.GetStringAsync(new Uri(silo.Address + "/v1/status"), timeout.Token));
             int[] leads = [.. status.RootElement.GetProperty("silos").EnumerateArray().Select(one => one.GetProperty("leads").GetInt32())];
             if (leads.Max() - leads.Min() < 2)
                 return;
-            await Task.Delay(TimeSpan.FromSeconds(1), patience.Token);
+            await Task.Delay(TimeSpan.FromSeconds(1), timeout.Token);
         }
     }
 }

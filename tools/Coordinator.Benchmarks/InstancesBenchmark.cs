@@ -8,12 +8,13 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures lock latency on an application instance that is not the primary instance, with direct connections and with
-/// connections through the database. The two modes alternate on one server, so that they see the same background load.
+/// Measures lock latency when Coordinator runs inside an application, on an instance other than the primary instance
+/// that serves the locks. It compares direct connections between the instances with connections through the database.
+/// The two modes alternate on one PostgreSQL server, so that they see the same background load.
 /// </summary>
 internal static class InstancesBenchmark
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     public static async Task<int> RunAsync(string[] args)
     {
@@ -72,7 +73,7 @@ internal static class InstancesBenchmark
         for (long startedAt = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(startedAt) < duration;)
         {
             long at = Stopwatch.GetTimestamp();
-            await (await client.Locks.AcquireAsync("bench", Patience)).DisposeAsync();
+            await (await client.Locks.AcquireAsync("bench", WaitTimeout)).DisposeAsync();
             took.Add(Stopwatch.GetElapsedTime(at).TotalMilliseconds);
         }
     }

@@ -10,7 +10,7 @@ namespace Coordinator.Benchmarks;
 internal sealed class SiloCluster : IFailoverCluster
 {
     private const int Silos = 3;
-    private static readonly TimeSpan SpreadTimeMax = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MaxSpreadTime = TimeSpan.FromMinutes(2);
 
     private readonly List<SiloUnderTest> _silos = [];
     private readonly bool _isOrleans;
@@ -48,7 +48,7 @@ internal sealed class SiloCluster : IFailoverCluster
             else
                 cluster._silos.AddRange(BeginLinked(groups: 1, security, cluster._http));
             await Task.WhenAll(cluster._silos.Select(silo => silo.ReadyAsync(cancellationToken)));
-            if (security.AsksWhoCalls)
+            if (security.RequiresAuthentication)
                 cluster.UseOperatorToken();
             await cluster.AwaitSpreadAsync(cancellationToken);
             return cluster;
@@ -60,7 +60,9 @@ internal sealed class SiloCluster : IFailoverCluster
         }
     }
 
-    /// <summary>Starts the silos of a cluster host without waiting for them to become ready.</summary>
+    /// <summary>
+    /// Starts three silos with <c>Coordinator:Host</c> set to <c>Cluster</c>, without waiting for them to become ready.
+    /// </summary>
     public static SiloUnderTest[] BeginLinked(int groups) => BeginLinked(groups, ClusterSecurity.None, new HttpClient());
 
     /// <inheritdoc cref="BeginLinked(int)"/>
@@ -104,7 +106,7 @@ internal sealed class SiloCluster : IFailoverCluster
     {
         Endpoints = await AddressesAsync(cancellationToken),
         CertificateAuthority = _security.Authority,
-        Token = _security.AsksWhoCalls ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
+        Token = _security.RequiresAuthentication ? await BenchmarkPolicy.NewTokenAsync(_http, _silos[0].Address, identity, cancellationToken) : null,
     };
 
     /// <summary>
@@ -154,7 +156,10 @@ internal sealed class SiloCluster : IFailoverCluster
         }
     }
 
-    /// <summary>Uses the operator token of the silo that is queried for the status.</summary>
+    /// <summary>
+    /// Authenticates the HTTP client with the operator token of the first silo, which is the silo that is queried for
+    /// the status.
+    /// </summary>
     private void UseOperatorToken() => _http.DefaultRequestHeaders.Authorization =
         new AuthenticationHeaderValue("Bearer", File.ReadAllText(Path.Combine(_silos[0].DataFolder, "operator.token")).Trim());
 
@@ -163,8 +168,8 @@ internal sealed class SiloCluster : IFailoverCluster
         long startedAt = Stopwatch.GetTimestamp();
         while (!await IsSpreadAsync(cancellationToken))
         {
-            if (Stopwatch.GetElapsedTime(startedAt) > SpreadTimeMax)
-                throw new InvalidOperationException($"The peers were not spread over all silos within {SpreadTimeMax}.");
+            if (Stopwatch.GetElapsedTime(startedAt) > MaxSpreadTime)
+                throw new InvalidOperationException($"The peers were not spread over all silos within {MaxSpreadTime}.");
             await Task.Delay(200, cancellationToken);
         }
     }

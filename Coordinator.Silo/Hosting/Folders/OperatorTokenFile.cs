@@ -6,21 +6,23 @@ using Coordinator.Server.Access;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The file that holds the operator token. It is created at the first start in the data folder, whose readers already
-/// have full access.
+/// The file that holds the operator token. By default, it is created in the data folder at the first start. This is
+/// safe because a user who can read the data folder already has full access.
 /// </summary>
 internal static class OperatorTokenFile
 {
     private const string FileName = "operator.token";
 
     /// <summary>The minimum token length. A shorter token could be guessed.</summary>
-    public const int CharactersMin = 20;
+    public const int MinCharacters = 20;
 
     public static string PathIn(string dataFolder) => Path.Combine(dataFolder, FileName);
 
     /// <summary>
-    /// Returns the options with the token and its path filled in. An explicitly configured file must exist.
+    /// Reads the operator token file, and creates the default file if it is missing. An explicitly configured file must
+    /// already exist.
     /// </summary>
+    /// <returns>The options with the token and the file's path filled in.</returns>
     /// <exception cref="StartupException">The file cannot be read or written.</exception>
     public static CoordinatorOptions ReadOrMake(CoordinatorOptions options)
     {
@@ -40,11 +42,11 @@ internal static class OperatorTokenFile
                 DurableFile.WriteSecret(path, AccessTokenCache.NewToken() + "\n");
             // Read the file as text, because editors may add a byte order mark or a line break, or save it as UTF-16.
             string token = SettingText.Clean(File.ReadAllText(path));
-            return token.Length >= CharactersMin
+            return token.Length >= MinCharacters
                 ? token
                 : throw new StartupException(
                     ExitCode.BadOptions,
-                    $"The operator token in {path} has {token.Length} characters, but at least {CharactersMin} are required."
+                    $"The operator token in {path} has {token.Length} characters, but at least {MinCharacters} are required."
                     + (mayMake ? " Delete the file to generate a new token at the next start." : ""));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

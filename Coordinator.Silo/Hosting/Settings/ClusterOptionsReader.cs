@@ -12,9 +12,9 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     private const string LinkAllowed = "ws://HOST:PORT or wss://HOST:PORT (the address for other servers)";
     private const string UrlAllowed = "http://HOST:PORT (the address for clients)";
     private const string ListenAllowed = "ws://ADDRESS:PORT, where ADDRESS is an IP address, localhost or * (all)";
-    private const int SilosMax = 9;
+    private const int MaxSilos = 9;
 
-    /// <summary>Reads the cluster options. Returns null if the host is not the cluster host.</summary>
+    /// <summary>Reads the cluster options. Returns null if Coordinator:Host is not Cluster.</summary>
     public ClusterOptions? Read(HostKind host)
     {
         bool isCluster = host == HostKind.Cluster;
@@ -23,8 +23,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (silos.All(silo => silo.Id != siloId))
             siloId = settings.OptionalText("Cluster:SiloId");
         ClusterSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
-        // A silo listens on its Link address by default. LinkListen overrides that, for example behind a DNS name or a
-        // port mapping.
+        // By default, a silo listens for other silos on the address in its Link setting. LinkListen overrides that
+        // address, which is needed when Link is a DNS name or a mapped port.
         IPEndPoint? listen = settings.OptionalText("Cluster:LinkListen") is { } text
             ? ParseListen(text)
             : own is null ? new IPEndPoint(IPAddress.Loopback, 0) : ParseListen(own.Link.GetLeftPart(UriPartial.Authority));
@@ -58,22 +58,24 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
 
     private void Check(ClusterOptions options, ClusterSilo? own, IPEndPoint? listen)
     {
-        if (options.Silos.Count is 0 or > SilosMax)
+        if (options.Silos.Count is 0 or > MaxSilos)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:Silos lists {options.Silos.Count} servers. List 1 to {SilosMax} servers, each with an Id, a Link and a Url.");
+                $"Coordinator:Cluster:Silos lists {options.Silos.Count} servers. List 1 to {MaxSilos} servers, each with an Id, a Link and a Url.");
         }
         if (options.Silos.Select(silo => silo.Id).Distinct(StringComparer.Ordinal).Count() != options.Silos.Count)
             settings.AddProblem("Coordinator:Cluster:Silos lists two servers with the same Id.");
         if (own is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": expected the Id of an entry in Coordinator:Cluster:Silos ({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
+                $"Coordinator:Cluster:SiloId is \"{options.SiloId}\": expected the Id of an entry in Coordinator:Cluster:Silos "
+                + $"({string.Join(", ", options.Silos.Select(silo => silo.Id))}).");
         }
         else if (listen is null)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is missing or invalid: cannot listen on {settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()}. Expected {ListenAllowed}.");
+                $"Coordinator:Cluster:LinkListen is missing or invalid: cannot listen on "
+                + $"{settings.OptionalText("Cluster:LinkListen") ?? own.Link.ToString()}. Expected {ListenAllowed}.");
         }
     }
 
@@ -96,10 +98,11 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         return silos;
     }
 
-    // Messages never include the secret.
+    // The error messages of this method must never include the secret.
     private ClusterSecret ReadSecret(string name, string called, bool isNeeded)
     {
-        // Read the value verbatim, because other silos may run an earlier version that does so.
+        // Read the secret verbatim, without trimming. Other silos may run an earlier version that reads it verbatim,
+        // and the secrets must match.
         string? text = settings.ExactText($"Cluster:{name}");
         string? file = settings.Path($"Cluster:{name}File");
         ClusterSecret secret = ClusterSecret.Of(text ?? "");
@@ -118,7 +121,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (isNeeded && secret.IsShort)
         {
             settings.AddProblem(
-                $"{called} has {secret.Text.Length} bytes, but at least {LinkOptions.SecretBytesMin} are required. Set the same random value on all servers in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
+                $"{called} has {secret.Text.Length} bytes, but at least {LinkOptions.SecretBytesMin} are required. "
+                + $"Set the same random value on all servers in Coordinator:Cluster:{name}File or Coordinator:Cluster:{name}.");
         }
         return secret;
     }

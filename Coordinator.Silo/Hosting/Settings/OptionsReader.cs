@@ -14,13 +14,15 @@ using Coordinator.Silo.Orleans;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Builds the options from the configuration, or reports all problems at once. Each problem names the option, its value
-/// and the allowed values. An unknown key is also a problem, because it is most likely misspelled.
+/// Builds the silo's options from the configuration, or reports all configuration errors at once. Each error names the
+/// option, its value and the allowed values. An unknown key is also an error, because it is most likely misspelled.
 /// </summary>
 internal static class OptionsReader
 {
     private const string HowToClosePort =
-        " Set Coordinator:Orleans:Tls to Require and set Coordinator:Orleans:CertificateAuthority. If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
+        " Set Coordinator:Orleans:Tls to Require and set Coordinator:Orleans:CertificateAuthority. "
+        + "If all servers run on this machine, set Coordinator:Orleans:Endpoint to a loopback address instead. "
+        + "If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true).";
 
     private static readonly IReadOnlyList<string> SecretPrefixes = ["secrets/"];
 
@@ -112,7 +114,8 @@ internal static class OptionsReader
     /// address's scheme.
     /// </summary>
     /// <param name="sharedFolder">
-    /// The folder that all silos on this machine share, so that they trust the same generated authority.
+    /// The folder that all silos on this machine share. A generated certificate is stored there, so that the silos
+    /// trust the same certificate authority.
     /// </param>
     private static CertificateOptions? ReadCertificate(SettingReader settings, string sharedFolder)
     {
@@ -138,7 +141,8 @@ internal static class OptionsReader
         if (ListenAddress.IsSecure(settings.Text("Listen", ListenAddress.Default)))
         {
             settings.AddProblem(
-                "Coordinator:Listen uses https, but no certificate is configured. Specify one with --certificate (Coordinator:Certificate:File), or set Coordinator:Certificate:Create to true.");
+                "Coordinator:Listen uses https, but no certificate is configured. "
+                + "Specify one with --certificate (Coordinator:Certificate:File), or set Coordinator:Certificate:Create to true.");
         }
         return null;
     }
@@ -149,8 +153,9 @@ internal static class OptionsReader
         string? path = settings.Path("OperatorTokenFile");
         if (token is not null && path is not null)
             settings.AddProblem("Coordinator:OperatorToken and Coordinator:OperatorTokenFile are both set. Remove one of them.");
-        if (token is { Length: < OperatorTokenFile.CharactersMin })
-            settings.AddProblem($"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.CharactersMin} are required to prevent guessing.");
+        if (token is { Length: < OperatorTokenFile.MinCharacters })
+            settings.AddProblem(
+                $"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.MinCharacters} are required to prevent guessing.");
         return (token, path);
     }
 
@@ -167,7 +172,9 @@ internal static class OptionsReader
         if (issuer is null || audience is null)
             settings.AddProblem("JWT authentication requires both Coordinator:Jwt:Issuer and Coordinator:Jwt:Audience.");
         else if (keys is null && !(Uri.TryCreate(issuer, UriKind.Absolute, out Uri? address) && (address.Scheme == Uri.UriSchemeHttps || address.IsLoopback)))
-            settings.AddProblem($"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
+            settings.AddProblem(
+                $"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. "
+                + $"Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
         return new JwtOptions(issuer ?? "", audience ?? "", keys, identity, groups);
     }
 
@@ -211,7 +218,9 @@ internal static class OptionsReader
         }
 
         if (options.Join is not null && options.Restore is not null)
-            settings.AddProblem("Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. Restore on the first server.");
+            settings.AddProblem(
+                "Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. "
+                + "Restore on the first server.");
 
         if (!IPAddress.IsLoopback(options.Listen.Address) && !options.AllowInsecure
             && (options.Certificate is null || !options.RequireAuthentication))
@@ -235,13 +244,16 @@ internal static class OptionsReader
         if (options.Cluster is { IsLinkSecured: false } cluster && !IPAddress.IsLoopback(cluster.LinkListen.Address) && !options.AllowInsecure)
         {
             settings.AddProblem(
-                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach. The links between servers require the cluster secret but are not encrypted. Use wss in the Link of every server. If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
+                $"Coordinator:Cluster:LinkListen is {cluster.LinkListen}, which other machines can reach. "
+                + $"The links between servers require the cluster secret but are not encrypted. Use wss in the Link of every server. "
+                + $"If the network is trusted, set Coordinator:AllowInsecure to true (--allow-insecure true) instead.");
         }
 
         if (options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             settings.AddProblem(
-                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. The timeout must be at least three times the interval.");
+                $"Coordinator:HeartbeatInterval is {options.HeartbeatInterval} and Coordinator:ElectionTimeout is {options.ElectionTimeout}. "
+                + $"The timeout must be at least three times the interval.");
         }
 
         if (options.Peers % 2 == 0)
@@ -256,7 +268,8 @@ internal static class OptionsReader
         if (orleans.Tls != OrleansTlsMode.None && (options.Certificate is null || orleans.CertificateAuthority is null))
         {
             settings.AddProblem(
-                $"Coordinator:Orleans:Tls is {orleans.Tls}, which requires this server's certificate (--certificate FILE) and Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs the certificates of all servers.");
+                $"Coordinator:Orleans:Tls is {orleans.Tls}, which requires this server's certificate (--certificate FILE) and "
+                + $"Coordinator:Orleans:CertificateAuthority, the PEM file of the authority that signs the certificates of all servers.");
         }
 
         if (IsOpenToNetwork(options, orleans))
@@ -267,10 +280,13 @@ internal static class OptionsReader
                 settings.AddProblem(DescribeOpenPort(options, orleans) + HowToClosePort);
         }
 
-        if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority } && !OrleansTls.IsForSilosAlone(authority))
+        if (orleans is { Tls: not OrleansTlsMode.None, CertificateNames.Count: 0, CertificateAuthority: { } authority }
+            && !OrleansTls.IsDedicatedAuthority(authority))
         {
             settings.AddNote(
-                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a name that only this cluster's certificates have.");
+                $"Anyone with a server certificate from an authority in {authority} is accepted as a cluster member with full permissions. "
+                + $"If the authority also signs other certificates, set Coordinator:Orleans:CertificateNames to a "
+                + $"name that only this cluster's certificates have.");
         }
     }
 
@@ -288,7 +304,8 @@ internal static class OptionsReader
         orleans.Tls != OrleansTlsMode.Require && !IPAddress.IsLoopback(orleans.Address ?? options.Listen.Address);
 
     private static string DescribeOpenPort(CoordinatorOptions options, OrleansOptions orleans) =>
-        $"The Orleans address {orleans.Address ?? options.Listen.Address} is reachable from other machines, and Coordinator:Orleans:Tls is {orleans.Tls}. Anyone who can reach it can join the cluster with full permissions.";
+        $"The Orleans address {orleans.Address ?? options.Listen.Address} is reachable from other machines, and Coordinator:Orleans:Tls is {orleans.Tls}. "
+        + $"Anyone who can reach it can join the cluster with full permissions.";
 
     private static IEnumerable<string> MissingFrom(CoordinatorOptions options)
     {

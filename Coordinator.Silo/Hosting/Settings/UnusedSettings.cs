@@ -7,19 +7,19 @@ using Microsoft.Extensions.Configuration.Json;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Finds settings that were meant for this program but are never read: in a misspelled section, outside the section, or
-/// with one underscore instead of two.
+/// Finds settings that were meant for this program but are never read. Examples are a setting in a misspelled section,
+/// a setting outside the Coordinator section, and an environment variable with one underscore instead of two.
 /// </summary>
 /// <remarks>
-/// Only names that match an option are reported, because files and environments are shared with other programs. For
-/// example, Kubernetes sets COORDINATOR_PORT for a service of that name.
+/// Only names that resemble an option are reported, because configuration files and environment variables are shared
+/// with other programs. For example, Kubernetes sets COORDINATOR_PORT for a service named "coordinator".
 /// </remarks>
 internal sealed partial class UnusedSettings
 {
     private const string Section = CoordinatorOptions.SectionName;
     private const string Connections = "ConnectionStrings";
     private const string Connection = $"{Connections}:{Section}";
-    private const int EditDistanceMax = 2;
+    private const int MaxEditDistance = 2;
 
     private static readonly string[] OtherNamesOfConnection =
     [
@@ -38,9 +38,10 @@ internal sealed partial class UnusedSettings
     }
 
     /// <summary>Finds the unused settings.</summary>
-    /// <param name="options">The names of all options, relative to the section.</param>
+    /// <param name="options">The names of all options, relative to the Coordinator section.</param>
     /// <returns>
-    /// One line per setting, with its location and the probably intended name. Values are never included.
+    /// One line per unused setting, with its location and the name that was probably intended. Values are never
+    /// included.
     /// </returns>
     public static IReadOnlyList<string> Find(IConfigurationRoot configuration, IEnumerable<string> options)
     {
@@ -55,10 +56,11 @@ internal sealed partial class UnusedSettings
         string place = (provider as JsonConfigurationProvider)?.Source.Path is { } file ? $" in {file}" : "";
         foreach ((string path, string value) in SettingsOf(provider, null))
         {
-            if (MeantBy(path, isEnvironment) is not { } meant || IsNoLoss(meant, value, isEnvironment))
+            if (FindIntendedOption(path, isEnvironment) is not { } meant || IsHarmless(meant, value, isEnvironment))
                 continue;
             yield return isEnvironment
-                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: did you mean {meant.Replace(":", "__", StringComparison.Ordinal)}?"
+                ? $"the environment variable {path.Replace(":", "__", StringComparison.Ordinal)}: "
+                    + $"did you mean {meant.Replace(":", "__", StringComparison.Ordinal)}?"
                 : $"{path}{place}: did you mean {meant}?";
         }
     }
@@ -83,7 +85,7 @@ internal sealed partial class UnusedSettings
     /// <summary>
     /// Returns the option that was probably intended, or null if the setting is in use or belongs to another program.
     /// </summary>
-    private string? MeantBy(string path, bool isEnvironment)
+    private string? FindIntendedOption(string path, bool isEnvironment)
     {
         string[] parts = path.Split(':');
         if (IsSame(path, Connection) || (parts.Length > 1 && (IsSame(parts[0], Section) || IsSame(parts[0], "Logging"))))
@@ -100,7 +102,8 @@ internal sealed partial class UnusedSettings
         if (isEnvironment)
             return null;
 
-        // The section is missing, or its name has a prefix or suffix.
+        // Check whether the setting is outside the Coordinator section, or in a section whose name only contains
+        // "Coordinator".
         int at = Array.FindIndex(parts, part => part.Contains(Section, StringComparison.OrdinalIgnoreCase));
         return _options.GetValueOrDefault(at < 0 ? letters : Letters(string.Concat(parts[(at + 1)..])));
     }
@@ -111,15 +114,16 @@ internal sealed partial class UnusedSettings
         || (parts.Length == 2 && (IsSame(parts[0], Connections) || IsNear(parts[0], Connections))
             && (IsSame(parts[1], Section) || IsNear(parts[1], Section)));
 
-    private bool IsNoLoss(string meant, string value, bool isEnvironment) =>
+    private bool IsHarmless(string meant, string value, bool isEnvironment) =>
         value.Length == 0
         || SiloConfiguration.IsSet(_configuration, meant)
         || _configuration[meant] == value
-        // The default appsettings.json of ASP.NET Core has this at the top level.
+        // Ignore "AllowedHosts": "*", which the default appsettings.json of ASP.NET Core has at the top level.
         || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
         || (isEnvironment
             && (AddressOfService().IsMatch(value)
-                // The variable is meant for a client.
+                // A host variable whose value is not a HostKind is probably a server address that is meant for a
+                // client.
                 || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _))));
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);
@@ -133,7 +137,7 @@ internal sealed partial class UnusedSettings
     private static bool IsNear(string given, string meant)
     {
         string one = Letters(given), other = Letters(meant);
-        return Math.Abs(one.Length - other.Length) <= EditDistanceMax && EditDistance(one, other) is > 0 and <= EditDistanceMax;
+        return Math.Abs(one.Length - other.Length) <= MaxEditDistance && EditDistance(one, other) is > 0 and <= MaxEditDistance;
     }
 
     /// <summary>Returns the Levenshtein distance: the number of deleted, inserted or substituted letters.</summary>

@@ -9,9 +9,9 @@ namespace Coordinator.Silo.Hosting;
 /// The server certificate, which is reloaded when the contents of its files change, so that renewal needs no restart.
 /// </summary>
 /// <remarks>
-/// File times are unreliable, because a secret mounted by Kubernetes is a link whose time does not change with its
-/// target. A certificate is always available, because invalid or partially written files are ignored. This type is
-/// thread-safe.
+/// Changes are detected by content and not by modification time, because Kubernetes mounts a secret as a symbolic link
+/// whose time does not change with its target. Invalid or partially written files are ignored, and the previous
+/// certificate stays in use. This type is thread-safe.
 /// </remarks>
 internal sealed class ServerCertificate
 {
@@ -26,7 +26,7 @@ internal sealed class ServerCertificate
     private SslStreamCertificateContext _current;
     private string _taken;
     private string? _doubted;
-    private string? _refused;
+    private string? _rejected;
     private long _lookedAt;
     private long? _warnedAt;
     private long? _notRenewedAt;
@@ -42,7 +42,7 @@ internal sealed class ServerCertificate
         CertificateContent content = CertificateContent.Read(options);
         _taken = content.Hash();
         _current = CertificateFile.Parse(content, options);
-        Tell();
+        Report();
     }
 
     /// <summary>Called when a new certificate has been loaded, before it is presented to any client.</summary>
@@ -69,7 +69,7 @@ internal sealed class ServerCertificate
 
     public bool IsEndingSoon => Left <= EndsSoon;
 
-    /// <summary>Renews the certificate if the silo generated it and it is due. Calls must not overlap.</summary>
+    /// <summary>Renews the certificate if the silo generated it and it expires soon. Calls must not overlap.</summary>
     public void Renew()
     {
         if (_notRenewedAt is { } failed && _time.GetElapsedTime(failed) < WarnAgain)
@@ -86,7 +86,8 @@ internal sealed class ServerCertificate
     }
 
     /// <summary>
-    /// Logs a daily warning while the certificate is close to expiring, because a silo can outlive its certificate.
+    /// Logs a daily warning while the certificate is close to expiring. A warning at startup is not enough, because a
+    /// silo can run for longer than its certificate is valid.
     /// </summary>
     public void Remind()
     {
@@ -94,7 +95,7 @@ internal sealed class ServerCertificate
         lock (_lock)
         {
             if (isDue && !(_warnedAt is { } warned && _time.GetElapsedTime(warned) < WarnAgain))
-                Tell();
+                Report();
         }
     }
 
@@ -107,36 +108,36 @@ internal sealed class ServerCertificate
             seen = content.Hash();
             if (seen == _taken)
             {
-                _doubted = _refused = null;
+                _doubted = _rejected = null;
                 return;
             }
             _current = CertificateFile.Parse(content, _options);
             _taken = seen;
-            _doubted = _refused = null;
-            Tell();
+            _doubted = _rejected = null;
+            Report();
             Changed?.Invoke();
         }
         catch (CertificateException e)
         {
-            Refuse(seen ?? e.Message, e.Message);
+            Reject(seen ?? e.Message, e.Message);
         }
     }
 
     /// <summary>
-    /// Logs invalid contents once, and only when they are seen twice, because the certificate may be replaced before
-    /// its key.
+    /// Logs once that the certificate files are invalid. The error is logged only when two consecutive checks see the
+    /// same contents, because the files are briefly inconsistent if the certificate is replaced before its key.
     /// </summary>
-    private void Refuse(string seen, string message)
+    private void Reject(string seen, string message)
     {
-        if (seen == _doubted && seen != _refused)
+        if (seen == _doubted && seen != _rejected)
         {
-            _refused = seen;
+            _rejected = seen;
             _logger.CertificateRefused(message);
         }
         _doubted = seen;
     }
 
-    private void Tell()
+    private void Report()
     {
         if (!TrustedAuthority.IsFor(_current.TargetCertificate, TrustedAuthority.ForServers))
             _logger.CertificateNotForServers(_options.File);

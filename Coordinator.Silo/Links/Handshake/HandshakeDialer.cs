@@ -10,7 +10,7 @@ using Google.Protobuf;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The closed set of outcomes of a connection attempt.</summary>
+/// <summary>The outcome of an attempt to connect to another silo. The nested records are the only cases.</summary>
 internal abstract record DialOutcome
 {
     private DialOutcome()
@@ -18,26 +18,29 @@ internal abstract record DialOutcome
     }
 
     /// <summary>
-    /// Both sides have authenticated, and the other silo accepted. For a knock, the socket is already closed.
+    /// Both silos have authenticated, and the other silo accepted the connection. If the purpose was <c>Knock</c>,
+    /// which is a handshake that opens no link, the socket is already closed.
     /// </summary>
     internal sealed record Agreed(HandshakeResult Result) : DialOutcome;
 
     /// <summary>The handshake was rejected.</summary>
     /// <param name="Proved">Whether the rejection was authenticated with the cluster secret.</param>
-    internal sealed record Refused(LinkRefusal Refusal, string Message, bool Proved) : DialOutcome;
+    internal sealed record Rejected(LinkRefusal Rejection, string Message, bool Proved) : DialOutcome;
 
     internal sealed record NotReached(string Reason) : DialOutcome;
 }
 
 /// <summary>
-/// The connecting side of the handshake. It sends its proof first, to the configured address. The listener sends its
-/// proof only afterward, so that an unauthenticated caller gets no material for guessing the secret.
+/// The connecting side of the handshake between two silos. The connecting silo proves first that it knows the cluster
+/// secret, and it connects only to configured addresses. The listening silo sends its own proof only afterward, so that
+/// an unauthenticated caller gets no data for guessing the secret.
 /// </summary>
 internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 {
     private const string Path = "/v1/link";
 
-    // Shared across attempts, so that a slow DNS lookup that uses up one attempt's timeout benefits the next attempt.
+    // Resolved addresses are kept across connection attempts. If a slow DNS lookup makes one attempt time out, the next
+    // attempt can use its result.
     private readonly HostAddresses _addresses = new(peer.Address.IdnHost);
     private EndPoint? _connected;
 
@@ -69,12 +72,16 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         return outcome;
     }
 
-    /// <summary>Returns the most specific message. For a TLS failure, the outer exceptions give no details.</summary>
+    /// <summary>
+    /// Returns the most specific message of a connection failure. For a TLS failure, that is the message of the
+    /// innermost exception, because the outer exceptions give no details.
+    /// </summary>
     private static string ReasonOf(Exception e) => (e.GetBaseException() as AuthenticationException ?? e.InnerException ?? e).Message;
 
     private async Task ConnectAsync(ClientWebSocket socket, CancellationToken deadline)
     {
-        // The link sends its own pings. The system's web proxy must not be used between silos.
+        // Disable WebSocket keep-alives, because the link protocol sends its own pings. Also bypass the system's web
+        // proxy, which must not be used between silos.
         socket.Options.KeepAliveInterval = TimeSpan.Zero;
         using SocketsHttpHandler handler = new()
         {
@@ -89,7 +96,7 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 
     private async ValueTask<Stream> ConnectAsync(int port, CancellationToken deadline)
     {
-        // Stop waiting at the deadline, because a DNS lookup cannot be canceled.
+        // Use WaitAsync to enforce the handshake timeout, because the DNS lookup itself cannot be canceled.
         IPAddress[] addresses = await Task.Run(() => _addresses.Next(deadline), deadline).WaitAsync(deadline);
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
@@ -111,13 +118,13 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         byte[] helloMessage = await socket.SendAsync(new LinkFrame { Hello = hello }, deadline);
         (LinkFrame? frame, byte[] challengeMessage, string? problem) = await socket.ReceiveAsync(deadline);
         if (problem is not null)
-            return Refuse(LinkRefusal.BadHandshake, problem);
+            return Reject(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is { } early)
-            return new DialOutcome.Refused(early.Refusal, early.Message, Proved: false);
+            return new DialOutcome.Rejected(early.Refusal, early.Message, Proved: false);
         if (frame.Challenge is not { } challenge)
-            return Refuse(LinkRefusal.BadHandshake, $"Expected a challenge in response to the hello, but received {frame.BodyCase}.");
-        if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } refusal)
-            return Refuse(refusal.Refusal, refusal.Message);
+            return Reject(LinkRefusal.BadHandshake, $"Expected a challenge in response to the hello, but received {frame.BodyCase}.");
+        if (HandshakeRules.Check(challenge, peer.SiloId, context) is { Refusal: not LinkRefusal.Accepted } rejection)
+            return Reject(rejection.Refusal, rejection.Message);
 
         LinkProofs proofs = new(context.Options.Secret, helloMessage, challengeMessage);
         LinkProof proof = new() { Proof = ByteString.CopyFrom(proofs.OfDialer()) };
@@ -126,16 +133,16 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         await socket.SendAsync(new LinkFrame { Proof = proof }, deadline);
         (frame, _, problem) = await socket.ReceiveAsync(deadline);
         if (problem is not null)
-            return Refuse(LinkRefusal.BadHandshake, problem);
+            return Reject(LinkRefusal.BadHandshake, problem);
         if (frame!.Verdict is not { } verdict)
-            return Refuse(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
+            return Reject(LinkRefusal.BadHandshake, $"Expected a verdict in response to the proof, but received {frame.BodyCase}.");
         bool proved = LinkProofs.AreSame(proofs.OfVerdict(verdict), verdict.Proof);
         if (verdict.Refusal != LinkRefusal.Accepted)
-            return new DialOutcome.Refused(verdict.Refusal, verdict.Message, proved);
+            return new DialOutcome.Rejected(verdict.Refusal, verdict.Message, proved);
         return proved
             ? new DialOutcome.Agreed(new HandshakeResult(
                 socket.Socket, peer.SiloId, challenge.Process, hello.Purpose, proofs, IsDialer: true))
-            : Refuse(LinkRefusal.WrongSecret, $"The server at {peer.Address} does not know the cluster secret.");
+            : Reject(LinkRefusal.WrongSecret, $"The server at {peer.Address} does not know the cluster secret.");
     }
 
     private LinkHello NewHello() => new()
@@ -150,5 +157,5 @@ internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
         Challenge = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(LinkLimits.ChallengeBytes)),
     };
 
-    private static DialOutcome.Refused Refuse(LinkRefusal refusal, string message) => new(refusal, message, Proved: false);
+    private static DialOutcome.Rejected Reject(LinkRefusal rejection, string message) => new(rejection, message, Proved: false);
 }

@@ -3,8 +3,8 @@ using Coordinator.Tests.Links;
 namespace Coordinator.Tests.EndToEnd.Chaos;
 
 /// <summary>
-/// Routes each link of a running cluster through a relay, so that a server can be partitioned in one or both
-/// directions.
+/// Routes each connection between the servers of a running cluster through a relay, so that a server can be partitioned
+/// in one or both directions.
 /// </summary>
 internal sealed class ChaosNetwork : IAsyncDisposable
 {
@@ -34,9 +34,9 @@ internal sealed class ChaosNetwork : IAsyncDisposable
         foreach (((int dialer, int listener), LinkRelay relay) in _relays)
         {
             if (dialer == silo)
-                relay.GoSilent(fromDialer: outbound, fromListener: inbound);
+                relay.StopResponding(fromDialer: outbound, fromListener: inbound);
             else if (listener == silo)
-                relay.GoSilent(fromDialer: inbound, fromListener: outbound);
+                relay.StopResponding(fromDialer: inbound, fromListener: outbound);
         }
     }
 

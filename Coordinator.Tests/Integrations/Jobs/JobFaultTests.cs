@@ -4,16 +4,16 @@ using Coordinator.Testing;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Tests jobs whose instances or cluster are sometimes unavailable.</summary>
+/// <summary>Tests scheduled jobs when application instances or the cluster become unavailable.</summary>
 public sealed class JobFaultTests : JobTest
 {
     [Theory]
     [InlineData(LostRun.StartAgain)]
     [InlineData(LostRun.GiveUp)]
-    public async Task A_run_whose_holder_is_paused_follows_the_lost_run_policy_and_its_late_writes_are_fenced(LostRun onLostRun)
+    public async Task A_run_on_a_paused_instance_follows_the_lost_run_policy_and_its_late_writes_are_rejected(LostRun onLostRun)
     {
         TestFence store = new();
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         foreach (string name in new[] { "one", "two", "three" })
             await StartAsync(name, job => job.OnLostRun = onLostRun);
         await Cluster.SkipAsync(Hour);
@@ -57,7 +57,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_completion_that_does_not_reach_the_cluster_in_time_is_recorded_as_a_loss()
+    public async Task A_run_whose_completion_does_not_reach_the_cluster_in_time_is_recorded_as_lost()
     {
         TaskCompletionSource done = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Work.Do = (_, _) => done.Task;
@@ -94,9 +94,9 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_is_canceled_early_enough_to_leave_shutdown_time_for_itself_and_other_services()
+    public async Task At_shutdown_a_run_is_canceled_early_enough_to_stop_before_the_host_shutdown_timeout()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         Task stopping = one.StopAsync();
@@ -111,7 +111,7 @@ public sealed class JobFaultTests : JobTest
     [Fact]
     public async Task A_run_that_is_lost_on_every_attempt_is_abandoned_after_the_restart_limit()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance[] instances = [await StartAsync("one", Again), await StartAsync("two", Again)];
         await Cluster.SkipAsync(Hour);
         for (int losses = 1; losses <= 3; losses++)
@@ -123,8 +123,9 @@ public sealed class JobFaultTests : JobTest
 
         Assert.Equal([1, 2, 3], Work.Runs.Select(run => run.Attempt));
         Assert.Equal([JobRunOutcome.Lost, JobRunOutcome.Lost, JobRunOutcome.Lost], await OutcomesAsync());
-        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines), line => line.Text.Contains("all Restarts have been used", StringComparison.Ordinal));
-        Assert.Contains("will not be retried", await TroubleAsync(instances[0]), StringComparison.Ordinal);
+        Assert.Contains(instances.SelectMany(instance => instance.Log.Lines),
+            line => line.Text.Contains("all Restarts have been used", StringComparison.Ordinal));
+        Assert.Contains("will not be retried", await ProblemAsync(instances[0]), StringComparison.Ordinal);
         await Cluster.SkipAsync(Hour);
         Assert.Equal(Midnight + 2 * Hour, Work.Due[^1]);
 
@@ -134,7 +135,7 @@ public sealed class JobFaultTests : JobTest
     [Fact]
     public async Task A_container_restarted_under_the_same_name_logs_the_run_that_it_lost()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         await one.KillAsync();
@@ -162,10 +163,10 @@ public sealed class JobFaultTests : JobTest
     }
 
     /// <summary>
-    /// Log time stops during the outage, so only the leader's wall clock shows how long the outage lasted.
+    /// Log time stops while the cluster is down, so only the wall clock of the leader shows which runs were missed.
     /// </summary>
     [Fact]
-    public async Task Runs_missed_before_the_first_run_are_caught_up_after_an_outage_of_cluster_and_instances()
+    public async Task A_job_that_has_never_run_catches_up_on_missed_runs_after_the_cluster_and_all_instances_were_down()
     {
         JobInstance first = await StartAsync("first", job => job.OnMissedRuns = MissedRuns.RunAll);
         await Cluster.SkipAsync(Minute);
@@ -199,7 +200,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task Old_instances_yield_to_a_newly_deployed_schedule_and_restore_theirs_after_a_rollback()
+    public async Task Old_instances_defer_to_a_newly_deployed_schedule_and_restore_their_own_after_a_rollback()
     {
         JobInstance old = await StartAsync("old");
         await Cluster.SkipAsync(Hour);
@@ -218,7 +219,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_lost_response_does_not_lose_a_run()
+    public async Task A_run_still_executes_when_a_response_from_the_cluster_is_lost()
     {
         await StartAsync("one");
         await Cluster.SkipAsync(Hour - Minute);

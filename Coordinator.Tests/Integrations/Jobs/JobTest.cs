@@ -7,8 +7,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// A base class with a test cluster on virtual time that starts at midnight, and instances whose job is due hourly by
-/// default.
+/// A base class for scheduled job tests. It provides a test cluster on virtual time that starts at midnight, and starts
+/// application instances whose job is due hourly by default.
 /// </summary>
 public abstract class JobTest : IAsyncLifetime
 {
@@ -54,7 +54,7 @@ public abstract class JobTest : IAsyncLifetime
     /// <summary>
     /// Returns the problem that the instance's health check reports, or <see langword="null"/> if it is healthy.
     /// </summary>
-    private protected static async Task<string?> TroubleAsync(JobInstance instance)
+    private protected static async Task<string?> ProblemAsync(JobInstance instance)
     {
         HealthReport report = await instance.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
         return report.Status == HealthStatus.Healthy ? null : report.Entries["coordinator-jobs"].Description;

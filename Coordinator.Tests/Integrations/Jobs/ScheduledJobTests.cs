@@ -63,7 +63,7 @@ public sealed class ScheduledJobTests : JobTest
     [Fact]
     public async Task A_run_that_exceeds_its_time_limit_is_canceled()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         await StartAsync("one", job => job.TimeLimit = TimeSpan.FromMinutes(10));
         await Cluster.SkipAsync(Hour + 9 * Minute);
         Assert.NotNull((await DescribeAsync()).Run);
@@ -83,7 +83,7 @@ public sealed class ScheduledJobTests : JobTest
         await StartAsync("other", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(2 * Hour + 5 * Minute);
         Assert.Equal(overlap == Overlap.Stop ? 2 : 1, Work.Due.Count);
-        // An instance that starts now skips the same runs as the others.
+        // An instance that starts now must skip the same runs as the instances that were already running.
         await StartAsync("late", job => job.OnOverlap = overlap);
         await Cluster.SkipAsync(Hour);
 
@@ -123,7 +123,7 @@ public sealed class ScheduledJobTests : JobTest
     [Fact]
     public async Task A_run_stops_on_a_release_request_and_does_not_start_while_another_client_holds_its_lock()
     {
-        Work.Do = Work.UntilToldAsync;
+        Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
         await Cluster.SkipAsync(Hour);
         CoordinatorClient other = Cluster.CreateClient("old program");

@@ -41,9 +41,9 @@ public sealed class SecretValueTests
         await first.SendAsync("PUT", "/v1/config/secrets/password", "hunter2");
 
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey]);
-        HttpAnswer answer = await other.SendAsync("GET", "/v1/config/secrets/password");
-        Assert.Equal(HttpStatusCode.InternalServerError, answer.Status);
-        Assert.Contains("lacks the key", answer.Text, StringComparison.Ordinal);
+        HttpReply response = await other.SendAsync("GET", "/v1/config/secrets/password");
+        Assert.Equal(HttpStatusCode.InternalServerError, response.Status);
+        Assert.Contains("lacks the key", response.Text, StringComparison.Ordinal);
 
         await using HttpTestSilo renewed = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey, Key]);
         Assert.Equal("hunter2", (await renewed.SendAsync("GET", "/v1/config/secrets/password")).Text);
@@ -72,7 +72,7 @@ public sealed class SecretValueTests
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group);
-        // While no silo has a key, all values are stored unencrypted.
+        // While no silo has an encryption key, all values are stored unencrypted.
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/secrets/early", "visible")).Status);
         Assert.Equal("visible", (await other.SendAsync("GET", "/v1/config/secrets/early")).Text);
 
@@ -82,18 +82,19 @@ public sealed class SecretValueTests
         Assert.Contains("visible", list, StringComparison.Ordinal);
         Assert.Contains("\"secret\":true", list, StringComparison.Ordinal);
 
-        // Another silo is known to have the key, so this error makes the .NET client switch silos.
+        // Once this silo knows that another silo has the encryption key, it returns StorageUnavailable, which makes the
+        // .NET client switch to another silo.
         group.SecretKeys = () => [new SiloSecretKey("first", new SecretKey(Key.Span).Id)];
         (await other.SendAsync("GET", "/v1/config/secrets/password")).AssertProblem(ErrorCode.StorageUnavailable);
-        HttpAnswer refused = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
-        refused.AssertProblem(ErrorCode.StorageUnavailable);
-        Assert.Contains("server first", refused.Text, StringComparison.Ordinal);
+        HttpReply rejected = await other.SendAsync("PUT", "/v1/config/secrets/password", "hunter3");
+        rejected.AssertProblem(ErrorCode.StorageUnavailable);
+        Assert.Contains("server first", rejected.Text, StringComparison.Ordinal);
         Assert.Equal(HttpStatusCode.OK, (await other.SendAsync("PUT", "/v1/config/plain", "visible")).Status);
         Assert.Equal("hunter2", (await first.SendAsync("GET", "/v1/config/secrets/password")).Text);
     }
 
     [Fact]
-    public async Task An_unreadable_secret_does_not_fail_listings_that_do_not_reveal_it()
+    public async Task A_secret_that_cannot_be_decrypted_does_not_fail_a_listing_that_hides_secret_values()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -101,18 +102,18 @@ public sealed class SecretValueTests
         await using HttpTestSilo other = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [OtherKey]);
         await other.SendAsync("PUT", "/v1/config/plain", "visible");
 
-        HttpAnswer list = await other.SendAsync("GET", "/v1/config");
+        HttpReply list = await other.SendAsync("GET", "/v1/config");
         Assert.Equal(HttpStatusCode.OK, list.Status);
         Assert.Contains("visible", list.Text, StringComparison.Ordinal);
         Assert.Contains("\"secret\":true", list.Text, StringComparison.Ordinal);
 
-        HttpAnswer shown = await other.SendAsync("GET", "/v1/config?secrets=true");
+        HttpReply shown = await other.SendAsync("GET", "/v1/config?secrets=true");
         shown.AssertProblem(ErrorCode.Internal);
         Assert.Contains("secrets/password", shown.Text, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_value_decrypts_only_under_its_own_name_and_a_repeated_request_gives_the_same_bytes()
+    public void Encryption_is_deterministic_for_a_request_and_bound_to_the_configuration_key()
     {
         SecretKey key = new(Key.Span);
         byte[] value = Encoding.UTF8.GetBytes("hunter2");
@@ -131,7 +132,10 @@ public sealed class SecretValueTests
     {
         SecretValues secrets = new(() => [new SecretKey(Key.Span)], ["secrets/"], () => []);
         PutConfig put = new() { Key = "secrets/a", Value = ByteString.CopyFromUtf8("hunter2") };
-        Command command = new() { Transaction = new Transaction { Then = { new ConfigOperation { Put = put } }, Else = { new ConfigOperation { Put = put } } } };
+        Command command = new()
+        {
+            Transaction = new Transaction { Then = { new ConfigOperation { Put = put } }, Else = { new ConfigOperation { Put = put } } },
+        };
 
         Command kept = secrets.Protect(command);
         Assert.Equal("hunter2", put.Value.ToStringUtf8());

@@ -26,16 +26,16 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_search_leads_directly_to_the_holder_and_the_root_cause_of_the_wait()
+    public async Task Searching_for_a_lock_shows_its_holder_and_the_session_that_ultimately_blocks_it()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
-        ILocator answer = page.Locator(".answer");
+        ILocator response = page.Locator(".answer");
 
         await FindAsync(page, "orders/42");
-        await Expect(answer).ToContainTextAsync("worker-2 shipping has held this resource");
-        await Expect(answer).ToContainTextAsync("The holder is waiting for stock");
-        await Expect(answer).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
+        await Expect(response).ToContainTextAsync("worker-2 shipping has held this resource");
+        await Expect(response).ToContainTextAsync("The holder is waiting for stock");
+        await Expect(response).ToContainTextAsync("Root blocker: worker-1 recount has held stock");
         await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Waiters in queue order" })).ToContainTextAsync("api-1");
         await Expect(page.Locator(".graph .node.cause")).ToContainTextAsync("worker-1");
 
@@ -64,7 +64,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Holders_that_share_a_token_are_listed_together_before_all_of_them_are_released()
+    public async Task The_release_dialog_lists_all_holders_that_share_the_selected_fencing_token()
     {
         long writer = await CreateAsync("writer");
         await AcquireAsync(writer, "report", "");
@@ -120,7 +120,18 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await PutAsync(Markup, Markup);
         IPage page = await chromium.OpenAsync(_silo.Address);
         string name = Uri.EscapeDataString(Markup);
-        foreach (string view in new[] { "", "held", "waits", "sessions", "config", $"sessions/{holder}", $"held/lock/{name}", $"key/{name}", $"find/{Uri.EscapeDataString("<img")}" })
+        foreach (string view in new[]
+        {
+            "",
+            "held",
+            "waits",
+            "sessions",
+            "config",
+            $"sessions/{holder}",
+            $"held/lock/{name}",
+            $"key/{name}",
+            $"find/{Uri.EscapeDataString("<img")}",
+        })
         {
             await GoAsync(page, $"#/{view}");
             await Expect(page.Locator("main")).ToContainTextAsync(Markup);
@@ -204,14 +215,14 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task A_sent_action_cannot_be_canceled_and_reports_an_unknown_outcome_without_a_response()
+    public async Task An_action_that_was_sent_cannot_be_canceled_and_shows_an_unknown_outcome_if_no_response_arrives()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
-        TaskCompletionSource answered = new();
+        TaskCompletionSource responded = new();
         await page.RouteAsync("**/request-release", async route =>
         {
-            await answered.Task;
+            await responded.Task;
             await route.AbortAsync();
         });
         await page.GetByRole(AriaRole.Button, new() { Name = "Request release…" }).ClickAsync();
@@ -221,14 +232,14 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         await Expect(cancel).ToBeDisabledAsync();
         await page.Keyboard.PressAsync("Escape");
         await page.Keyboard.PressAsync("Escape");
-        answered.SetResult();
+        responded.SetResult();
         await Expect(dialog.GetByRole(AriaRole.Alert)).ToContainTextAsync("may or may not have been applied");
         await cancel.ClickAsync();
         await Expect(dialog).ToHaveCountAsync(0);
     }
 
     [ChromiumFact]
-    public async Task The_console_shows_all_permitted_data_once_the_silo_can_report_the_permissions()
+    public async Task The_console_recovers_when_a_starting_server_becomes_able_to_report_the_users_permissions()
     {
         long session = await CreateAsync("worker-1");
         for (int i = 0; i < 100; i++)
@@ -424,10 +435,10 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
         return result;
     }
 
-    private async Task<HttpAnswer> SendAsOperatorAsync(string method, string path, string json)
+    private async Task<HttpReply> SendAsOperatorAsync(string method, string path, string json)
     {
-        HttpAnswer answer = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
-        Assert.Null(answer.Code);
-        return answer;
+        HttpReply response = await _silo.SendAsync(method, path, json, request => request.Headers.Authorization = new("Bearer", OperatorToken));
+        Assert.Null(response.Code);
+        return response;
     }
 }

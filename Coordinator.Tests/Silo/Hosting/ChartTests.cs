@@ -30,7 +30,7 @@ public sealed partial class ChartTests
     }
 
     [HelmFact]
-    public async Task The_disruption_budget_allows_evicting_one_database_server_at_a_time_including_the_silo_database()
+    public async Task The_disruption_budget_allows_evicting_only_one_of_the_four_database_servers_at_a_time()
     {
         string[] objects = await RenderAsync(Operated);
 
@@ -40,7 +40,8 @@ public sealed partial class ChartTests
         Assert.All(servers, server =>
         {
             Assert.Contains($"\"{server}\"", budget, StringComparison.Ordinal);
-            // The silos never close their connections, so a smart shutdown would only wait for its timeout.
+            // The silos never close their database connections, so PostgreSQL's smart shutdown would only wait until
+            // its timeout.
             Assert.Contains("\n  smartShutdownTimeout: 0\n", Find(objects, "Cluster", server), StringComparison.Ordinal);
         });
     }
@@ -53,7 +54,7 @@ public sealed partial class ChartTests
         string[] objects = await RenderAsync(Operated);
         Assert.All(names, name => Assert.Contains(Policy, Find(objects, "PodDisruptionBudget", name), StringComparison.Ordinal));
 
-        // Older Kubernetes versions reject unknown fields.
+        // The eviction policy must be omitted for older Kubernetes versions, which reject unknown fields.
         string[] earlier = await RenderAsync(Operated, "--kube-version", "1.25.0");
         Assert.All(names, name => Assert.DoesNotContain("unhealthy", Find(earlier, "PodDisruptionBudget", name), StringComparison.Ordinal));
     }
@@ -64,7 +65,8 @@ public sealed partial class ChartTests
         string silos = Find(await RenderAsync(Operated), "StatefulSet", "coordinator");
         Assert.All((string[])["silos", "peer1", "peer2", "peer3"], name =>
         {
-            Assert.Contains($"value: Host=coordinator-{name}-rw;Database=coordinator;Username=coordinator;Passfile=/databases/{name}\n", silos, StringComparison.Ordinal);
+            Assert.Contains($"value: Host=coordinator-{name}-rw;Database=coordinator;Username=coordinator;Passfile=/databases/{name}\n",
+                silos, StringComparison.Ordinal);
             Assert.Contains($"secret: {{name: coordinator-{name}-app, items: [{{key: pgpass, path: {name}}}]}}", silos, StringComparison.Ordinal);
         });
         Assert.Contains("{name: databases, mountPath: /databases, readOnly: true}", silos, StringComparison.Ordinal);
@@ -85,7 +87,8 @@ public sealed partial class ChartTests
     private static string PathOf(string file) => Path.Combine(RepositoryRoot.Path, Chart, file);
 
     private static string Find(string[] objects, string kind, string name) =>
-        Assert.Single(objects, one => one.Contains($"\nkind: {kind}\n", StringComparison.Ordinal) && one.Contains($"\n  name: {name}\n", StringComparison.Ordinal));
+        Assert.Single(objects, one => one.Contains($"\nkind: {kind}\n", StringComparison.Ordinal)
+            && one.Contains($"\n  name: {name}\n", StringComparison.Ordinal));
 
     private static async Task<string[]> RenderAsync(string[] values, params string[] options)
     {

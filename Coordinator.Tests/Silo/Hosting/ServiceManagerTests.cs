@@ -15,7 +15,7 @@ public sealed class ServiceManagerTests
     private readonly TaskCompletionSource _starting = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
-    public async Task A_silo_that_waits_for_other_silos_does_not_block_the_boot()
+    public async Task A_silo_that_waits_for_other_silos_reports_ready_to_systemd_so_that_it_does_not_block_the_boot()
     {
         Manager systemd = new();
         Task following = new ServiceManager(systemd, NullLogger.Instance, new HurriedTime()).FollowAsync(_starting.Task);
@@ -33,9 +33,9 @@ public sealed class ServiceManagerTests
     public async Task Readiness_is_reported_when_the_silo_serves_and_not_when_startup_fails()
     {
         Manager systemd = new();
-        ServiceManager told = new(systemd, NullLogger.Instance, TimeProvider.System);
-        await Assert.ThrowsAsync<TimeoutException>(() => told.FollowAsync(Task.FromException(new TimeoutException())));
-        Task following = told.FollowAsync(_starting.Task);
+        ServiceManager reported = new(systemd, NullLogger.Instance, TimeProvider.System);
+        await Assert.ThrowsAsync<TimeoutException>(() => reported.FollowAsync(Task.FromException(new TimeoutException())));
+        Task following = reported.FollowAsync(_starting.Task);
         Assert.Empty(systemd.Heard);
 
         _starting.SetResult();

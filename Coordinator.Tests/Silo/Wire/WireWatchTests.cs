@@ -13,7 +13,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Pages_arrive_in_order_with_the_watch_id_until_a_page_has_an_error()
+    public async Task Watch_event_batches_arrive_in_order_with_the_watch_id_until_an_error_ends_the_watch()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -38,7 +38,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_session_can_be_observed_like_any_other_watch()
+    public async Task A_watch_on_a_session_delivers_the_session_notifications()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
@@ -58,8 +58,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 50; i++)
         {
-            // Use a different key each time. Together with watches that are still ending, the watchers of one key could
-            // be numerous enough to share a watch.
+            // Use a different key in each iteration. Otherwise, the new watches and those that are still ending could
+            // be numerous enough for the silo to merge them into one shared watch.
             await client.SendAsync(Config(1, $"k{i}"), Config(2, $"k{i}"), Config(3, $"k{i}"));
             for (int page = 0; page < 3; page++)
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
@@ -71,16 +71,16 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_beyond_the_limit_is_rejected_but_requests_are_not()
+    public async Task A_watch_beyond_the_connection_limit_is_rejected_while_other_requests_still_succeed()
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(1), Config(2), Config(3));
         await WireConnectionTests.WaitUntilAsync(() => watches.Opened == 3);
 
-        ServerFrame refused = await client.AskAsync(Config(4));
-        Assert.Equal((4, ErrorCode.TooManyWatches), (refused.CorrelationId, refused.WatchPage.Error));
-        Assert.NotEmpty(refused.WatchPage.Message);
+        ServerFrame rejected = await client.AskAsync(Config(4));
+        Assert.Equal((4, ErrorCode.TooManyWatches), (rejected.CorrelationId, rejected.WatchPage.Error));
+        Assert.NotEmpty(rejected.WatchPage.Message);
         Assert.Equal(5, (await client.AskAsync(WireConnectionTests.Get(5))).CorrelationId);
 
         await client.SendAsync(Abandon(2), Config(6));
@@ -96,7 +96,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(5), WireConnectionTests.Get(5));
-        ServerFrame failure = await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        ServerFrame failure = await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
         Assert.Equal(5, failure.CorrelationId);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
     }
@@ -111,7 +111,11 @@ public sealed class WireWatchTests : IAsyncLifetime
         { "from before the first", new Watch { Config = new WatchConfig { Key = "k", FromRevision = -1 } }, ErrorCode.InvalidRequest },
         { "having seen less than nothing", new Watch { Config = new WatchConfig { Key = "k" }, SeenIndex = -1 }, ErrorCode.InvalidRequest },
         { "of an election without a name", new Watch { Election = new ObserveElection() }, ErrorCode.InvalidName },
-        { "with a negative token", new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } }, ErrorCode.InvalidRequest },
+        {
+            "with a negative token",
+            new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } },
+            ErrorCode.InvalidRequest,
+        },
         { "of no session", new Watch { Session = new ObserveSession() }, ErrorCode.InvalidRequest },
         { "of a negative session", new Watch { Session = new ObserveSession { SessionId = -1 } }, ErrorCode.InvalidRequest },
         { "with a negative notice", new Watch { Session = new ObserveSession { SessionId = 1, SeenNotice = -1 } }, ErrorCode.InvalidRequest },
@@ -123,9 +127,9 @@ public sealed class WireWatchTests : IAsyncLifetime
     {
         ScriptedWatches watches = new(_silo.Group);
         using WireTestClient client = await _silo.ConnectAsync();
-        ServerFrame answer = await client.AskAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
-        Assert.True((answer.CorrelationId, answer.WatchPage.Error) == (1, code), $"{why}: {answer}");
-        Assert.NotEmpty(answer.WatchPage.Message);
+        ServerFrame response = await client.AskAsync(new ClientFrame { CorrelationId = 1, Watch = watch });
+        Assert.True((response.CorrelationId, response.WatchPage.Error) == (1, code), $"{why}: {response}");
+        Assert.NotEmpty(response.WatchPage.Message);
         Assert.Equal(1, (await client.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         Assert.Equal(0, watches.Opened);
     }
@@ -137,7 +141,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     {
         using WireTestClient client = await _silo.ConnectAsync();
         await client.SendAsync(Config(correlationId));
-        await client.AssertRefusedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
+        await client.AssertRejectedAsync(ErrorCode.InvalidRequest, WebSocketCloseStatus.PolicyViolation);
     }
 
     [Fact]
@@ -158,7 +162,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_silo_stops_fetching_pages_for_a_client_that_does_not_read_and_then_disconnects_it()
+    public async Task The_silo_stops_fetching_watch_events_for_a_client_that_does_not_read_and_then_disconnects_it()
     {
         await using HttpTestSilo silo = await StartAsync(TimeSpan.FromSeconds(3));
         ScriptedWatches watches = new(silo.Group)
@@ -173,13 +177,14 @@ public sealed class WireWatchTests : IAsyncLifetime
         Assert.Equal(1, (await other.AskAsync(WireConnectionTests.Get(1))).CorrelationId);
         await WireConnectionTests.WaitUntilAsync(() => watches.Open == 0);
 
-        // Only the socket buffers, the 1 MiB bound and one page per watch are fetched, not 160 MB per watch.
+        // The silo fetches only enough events to fill the socket buffers and its 1 MiB send queue, plus one batch per
+        // watch. It does not fetch all 160 MB of each watch.
         Assert.InRange(watches.Asked, 1, 200);
         Assert.Equal(2, (await other.AskAsync(WireConnectionTests.Get(2))).CorrelationId);
     }
 
     [Fact]
-    public async Task A_response_passes_queued_watch_pages()
+    public async Task A_response_is_sent_ahead_of_queued_watch_events()
     {
         ScriptedWatches watches = new(_silo.Group)
         {
@@ -188,7 +193,8 @@ public sealed class WireWatchTests : IAsyncLifetime
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
         await client.SendAsync(Config(2));
-        // Wait until progress stops, which means that all buffers are full and the outbox is at its bound.
+        // Wait until the silo stops fetching watch events, which means that the socket buffers and the silo's send
+        // queue are full.
         int asked = -1;
         for (int still = 0; still < 10 || asked < 50; still++)
         {
@@ -198,11 +204,12 @@ public sealed class WireWatchTests : IAsyncLifetime
             await Task.Delay(100);
         }
         await client.SendAsync(WireConnectionTests.KeepAlive(3, session), WireConnectionTests.Get(4));
-        // The silo has reached the following request, so the keep-alive response is queued.
+        // Wait until the silo has processed the read that follows the keep-alive. The keep-alive response is then in
+        // the send queue.
         await WireConnectionTests.WaitUntilAsync(() => _silo.Group.Asked.Any(query => query.GetConfig is not null));
 
-        // Pages that were already sent arrive first. At most one or two messages of the megabyte in the outbox precede
-        // the response.
+        // Watch events that were already in the socket buffers arrive first. Of the 1 MiB of events in the silo's send
+        // queue, at most one or two messages may arrive before the keep-alive response.
         int pages = 0;
         while ((await client.ReceiveAsync())!.BodyCase != ServerFrame.BodyOneofCase.KeepAlive)
             pages++;
@@ -210,7 +217,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_reads_gets_every_page_of_all_its_watches()
+    public async Task A_client_that_keeps_reading_receives_all_events_of_all_its_watches()
     {
         WatchPage page = ScriptedWatches.Page(8, ScriptedWatches.Put("k", 7, new string('x', 300_000)));
         ScriptedWatches watches = new(_silo.Group) { Beginning = [.. Enumerable.Repeat(page, 60)] };
@@ -242,7 +249,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     [Fact]
     public async Task A_stopping_silo_sends_goodbye_ends_its_watches_and_accepts_no_new_ones()
     {
-        PatientTime time = new(WireConnectionTests.AnswerGrace);
+        PatientTime time = new(WireConnectionTests.ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);
         ScriptedWatches watches = new(silo.Group);
         using WireTestClient client = await silo.ConnectAsync();

@@ -12,7 +12,7 @@ internal sealed partial class ModelStorage
         {
             case ScriptStep.Writes writes:
                 return Settle(Begin(writes.Sending, StorageFaults.None));
-            case ScriptStep.WritesUnanswered { IsExecuted: var isExecuted } writes:
+            case ScriptStep.WritesPending { IsExecuted: var isExecuted } writes:
                 return Settle(Begin(writes.Sending, isExecuted
                     ? new StorageFaults { UnknownExecutedChance = 1 }
                     : new StorageFaults { UnknownNotExecutedChance = 1 }));
@@ -22,15 +22,15 @@ internal sealed partial class ModelStorage
             case ScriptStep.LateLands:
                 _events.RunUntil(_lateAtUs);
                 return StepResult.Done;
-            case ScriptStep.WritesRefused writes:
+            case ScriptStep.WritesRejected writes:
                 return Settle(Begin(writes.Sending, new StorageFaults { FailedChance = 1 }));
             case ScriptStep.WritesNonsense writes:
                 return Nonsense(writes.Sending);
             case ScriptStep.WritesKilled writes:
                 return Kill(writes.Sending);
             case ScriptStep.WritesOvertaken writes:
-                // The statement checks the row after locking it, so it behaves as if it had been sent after the
-                // takeover.
+                // The write statement checks the row only after locking it. It therefore behaves as if it had been sent
+                // after the takeover, so the model runs the takeover first.
                 StepResult taken = Settle(Begin(writes.Taking));
                 return Settle(Begin(writes.Sending, StorageFaults.None)).And(taken);
             case ScriptStep.WritesWhileTaken writes:
@@ -52,7 +52,7 @@ internal sealed partial class ModelStorage
     {
         _database.Faults = faults;
         List<Pending<WriteOutcome>> pending =
-            [.. sending.Writes.Select(write => Begin<WriteOutcome>(answer => _database.Write(write, answer)))];
+            [.. sending.Writes.Select(write => Begin<WriteOutcome>(response => _database.Write(write, response)))];
         _events.RunUntil(_events.NowUs + thenUs);
         return pending;
     }

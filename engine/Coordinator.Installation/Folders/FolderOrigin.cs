@@ -13,8 +13,8 @@ internal static class FolderOrigin
     private const string FileName = "folder.origin";
 
     /// <summary>
-    /// Describes the folder from which this folder was copied. Returns <see langword="null"/> if it is not a copy or a
-    /// silo has run in it since.
+    /// Returns a description of the original folder if this folder is a copy. Returns <see langword="null"/> if it is
+    /// not a copy, or if a silo has already run in it since it was copied.
     /// </summary>
     /// <exception cref="StartupException">Another silo is using the original folder.</exception>
     public static string? FindCopied(string folder)
@@ -26,7 +26,9 @@ internal static class FolderOrigin
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The data folder {folder} is a copy of {original}, which another server is using. Both would grant the same locks and tokens, so stop that server first. To create a second cluster with the same contents, save a snapshot and start with an empty folder and --restore.");
+                $"The data folder {folder} is a copy of {original}, which another server is using. "
+                + $"Both would grant the same locks and tokens, so stop that server first. "
+                + $"To create a second cluster with the same contents, save a snapshot and start with an empty folder and --restore.");
         }
         return $"{original} on {machine}";
     }

@@ -5,15 +5,15 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// Runs a child process to completion and captures its output. It waits for the process to exit, not for the output
-/// pipes to close, because a process that it started can keep them open. On Windows, the server that <c>pg_ctl</c>
-/// starts does so.
+/// pipes to close, because a grandchild process can keep the pipes open. For example, the PostgreSQL server that
+/// <c>pg_ctl</c> starts does so on Windows.
 /// </summary>
 internal static class ChildProgram
 {
     /// <summary>
     /// How long to wait for the remaining output after the process exits. On a busy machine, reading can lag behind.
     /// </summary>
-    private static readonly TimeSpan OutputPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan OutputTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Runs the process.</summary>
     /// <param name="leavesServer">
@@ -39,14 +39,15 @@ internal static class ChildProgram
 
         if (!leavesServer || process.ExitCode != 0)
         {
-            await Task.WhenAny(Task.WhenAll(output.Ended, errors.Ended), Task.Delay(OutputPatience, CancellationToken.None));
+            await Task.WhenAny(Task.WhenAll(output.Ended, errors.Ended), Task.Delay(OutputTimeout, CancellationToken.None));
         }
 
         return new ProgramResult(process.ExitCode, (output.Text + errors.Text).Trim());
     }
 
     /// <summary>
-    /// Collects the text from a pipe. It reads on a dedicated thread, which can block for as long as a server runs.
+    /// Collects the text from a child process's output pipe. It reads on a dedicated thread, because the read can block
+    /// for as long as PostgreSQL runs.
     /// </summary>
     private sealed class Output
     {

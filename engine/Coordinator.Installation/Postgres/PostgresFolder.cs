@@ -29,7 +29,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// The parent folder, which the silo's user owns. It is either the data folder or its substitute.
+    /// The parent folder, which the silo's user owns. It is either the data folder or, if PostgreSQL cannot access
+    /// that, a folder under <c>/var/lib/coordinator</c>.
     /// </summary>
     public string Parent { get; }
 
@@ -39,13 +40,13 @@ internal sealed class PostgresFolder
 
     public string LogFolder => Path.Combine(Folder, LogFolderName);
 
-    /// <summary>The path of the file that captures the server's output before it opens its own log.</summary>
+    /// <summary>The path of the file that captures PostgreSQL's output before PostgreSQL opens its own log.</summary>
     public string StartLog => Path.Combine(Folder, StartLogName);
 
     public bool HasCluster => File.Exists(Path.Combine(Cluster, "PG_VERSION"));
 
     /// <summary>
-    /// Whether the folder contains no cluster, but at most logs and the remains of an interrupted <c>initdb</c>.
+    /// Whether the folder is missing or contains nothing except logs and the remains of an interrupted <c>initdb</c>.
     /// </summary>
     private bool IsEmpty => !Directory.Exists(Folder) || Directory.EnumerateFileSystemEntries(Folder).Select(Path.GetFileName)
         .All(name => name == LogFolderName || name!.StartsWith(HalfMade, StringComparison.Ordinal));
@@ -86,8 +87,8 @@ internal sealed class PostgresFolder
         bool isEmpty = wanted.IsEmpty;
         if (isEmpty)
         {
-            // Do this even if the folder exists, because an earlier start may have been interrupted before it changed
-            // the owner.
+            // Create the folder and set its owner even if it already exists, because an earlier start may have been
+            // interrupted before it changed the owner.
             await user.MakeFolderAsync(wanted.Folder, cancellationToken);
         }
 
@@ -101,7 +102,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"{wanted.Folder} contains a PostgreSQL cluster that user {userName} cannot access. Start the server as the same user as before, or allow that user to traverse the parent folders.");
+                $"{wanted.Folder} contains a PostgreSQL cluster that user {userName} cannot access. "
+                + $"Start the server as the same user as before, or allow that user to traverse the parent folders.");
         }
 
         Directory.Delete(wanted.Folder, recursive: true);
@@ -111,8 +113,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Assigns an external PostgreSQL cluster to the data folder. The cluster follows a data folder that was moved. A
-    /// copy of the data folder can take the cluster over only while no silo uses it.
+    /// Records which data folder owns a PostgreSQL cluster that is stored outside the data folder. A data folder that
+    /// was moved or copied takes over the cluster, but only while no other silo uses the cluster.
     /// </summary>
     /// <exception cref="StartupException">Silos of another data folder are using the cluster.</exception>
     public void ClaimFor(string dataFolder, bool isUnused)
@@ -127,7 +129,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.DataFolderInUse,
-                $"The PostgreSQL cluster of {dataFolder} is in {Parent} and is in use by servers with the data folder {owner}. Stop those servers, or use that data folder.");
+                $"The PostgreSQL cluster of {dataFolder} is in {Parent} and is in use by servers with the data folder {owner}. "
+                + $"Stop those servers, or use that data folder.");
         }
 
         DurableFile.Write(ownerFile, dataFolder + "\n");
@@ -136,12 +139,12 @@ internal sealed class PostgresFolder
     /// <summary>
     /// Returns the temporary name under which a new cluster is created. The cluster is renamed when it is complete.
     /// </summary>
-    public static string NameForHalfMade() => HalfMade + Path.GetRandomFileName();
+    public static string NewTemporaryName() => HalfMade + Path.GetRandomFileName();
 
     public void Complete(string halfMadeName) => Directory.Move(Path.Combine(Folder, halfMadeName), Cluster);
 
     /// <summary>Deletes the remains of an interrupted <c>initdb</c>.</summary>
-    public void RemoveHalfMade()
+    public void RemoveTemporary()
     {
         foreach (string left in Directory.EnumerateFileSystemEntries(Folder, HalfMade + "*"))
         {
@@ -170,7 +173,8 @@ internal sealed class PostgresFolder
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"The PostgreSQL cluster of {dataFolder} was not found in {parent}. Move it back, or write its current folder into {note}. To start with an empty cluster, choose another data folder with --data.");
+                $"The PostgreSQL cluster of {dataFolder} was not found in {parent}. Move it back, or write its current folder into {note}. "
+                + $"To start with an empty cluster, choose another data folder with --data.");
         }
 
         if (DurableFile.Read(note) is null)
@@ -182,8 +186,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Reads the location file. If a power failure emptied the file, returns the default location, which is correct
-    /// unless a folder was moved.
+    /// Reads the file that records where the PostgreSQL cluster is stored. If a power failure emptied the file, returns
+    /// the default location, which is correct unless a folder was moved.
     /// </summary>
     private static string ReadNote(string note, string dataFolder) => DurableFile.Read(note)?.Trim() ?? Elsewhere(dataFolder);
 
@@ -210,10 +214,12 @@ internal sealed class PostgresFolder
         return home;
     }
 
-    // The data folder at this path was deleted and recreated. Keep its old cluster in case it is still needed.
+    // Renames a PostgreSQL folder that remains from a data folder that was deleted and recreated at the same path. The
+    // old cluster is kept in case it is still needed.
     private static void SetAside(string parent, ILogger logger)
     {
-        // Older versions of Coordinator hold this folder lock while they use the cluster.
+        // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL
+        // cluster.
         using (FolderLock.Take(parent))
         using (IDisposable? unused = SharedServerLock.TryKeepUnused(parent))
         {

@@ -4,9 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The operating system user that the PostgreSQL binaries run as. It is the silo's own user, or a different user if the
-/// silo runs as root, which PostgreSQL does not allow. The switch uses <c>setpriv</c>, which calls exec and therefore
-/// preserves the process ID.
+/// The operating system user that the PostgreSQL binaries run as. It is normally the silo's own user. If the silo runs
+/// as root, it is a different user, because PostgreSQL cannot run as root. The switch uses <c>setpriv</c>, which calls
+/// exec and therefore preserves the process ID.
 /// </summary>
 internal sealed class ServerAccount
 {
@@ -41,7 +41,8 @@ internal sealed class ServerAccount
         {
             throw new StartupException(
                 ExitCode.NoPostgres,
-                $"PostgreSQL cannot run as root, and the user {runAs} that it should run as does not exist. Create that user, set {OptionName} to another user, or start the server as an unprivileged user.");
+                $"PostgreSQL cannot run as root, and the user {runAs} that it should run as does not exist. "
+                + $"Create that user, set {OptionName} to another user, or start the server as an unprivileged user.");
         }
 
         ServerAccount user = new(runAs, group.Output);
@@ -69,7 +70,9 @@ internal sealed class ServerAccount
         start.Environment["LC_ALL"] = "C";
         if (OperatingSystem.IsWindows())
         {
-            start.CreateNewProcessGroup = true; // Only the silo receives Ctrl-C. It then shuts down PostgreSQL cleanly.
+            // Use a separate process group, so that only the silo receives Ctrl-C. The silo then shuts down PostgreSQL
+            // cleanly.
+            start.CreateNewProcessGroup = true;
         }
 
         return start;
@@ -136,6 +139,7 @@ internal sealed class ServerAccount
 
         throw new StartupException(
             ExitCode.NoPostgres,
-            $"PostgreSQL cannot run as root, and switching to user {_name} failed: {problem}. Start the server as an unprivileged user, or install the missing program.");
+            $"PostgreSQL cannot run as root, and switching to user {_name} failed: {problem}. "
+            + $"Start the server as an unprivileged user, or install the missing program.");
     }
 }

@@ -43,7 +43,7 @@ internal static class SiloConfiguration
     {
         IConfigurationBuilder builder = new ConfigurationBuilder()
             .SetBasePath(AppContext.BaseDirectory)
-            .SetFileLoadExceptionHandler(context => throw Refused(context))
+            .SetFileLoadExceptionHandler(context => throw Rejected(context))
             .AddJsonFile(FileName, optional: true);
         if (image is not null)
             builder.AddConfiguration(image);
@@ -54,8 +54,8 @@ internal static class SiloConfiguration
 
     private static string FindFile(string text)
     {
-        string path = SettingText.ResolvePath(text, out string? asItStands);
-        return asItStands ?? (File.Exists(path)
+        string path = SettingText.ResolvePath(text, out string? literalPath);
+        return literalPath ?? (File.Exists(path)
             ? path
             : throw new StartupException(ExitCode.BadOptions, $"The --config file {SettingText.Printable(path)} does not exist."));
     }
@@ -77,7 +77,7 @@ internal static class SiloConfiguration
             misread = string.Join(", ", new ConfigurationBuilder().AddJsonStream(new MemoryStream(content)).Build().AsEnumerable()
                 .Where(setting => setting.Value?.Contains('\uFFFD') == true).Select(setting => setting.Key));
         }
-        // The configuration loader reports these errors.
+        // Ignore these errors here, because the configuration loader reports them when it reads the file.
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException)
         {
             return;
@@ -86,7 +86,7 @@ internal static class SiloConfiguration
             throw new StartupException(ExitCode.BadOptions, $"{file} is not encoded in UTF-8, so {misread} would be read incorrectly. Save it as UTF-8.");
     }
 
-    private static StartupException Refused(FileLoadExceptionContext context)
+    private static StartupException Rejected(FileLoadExceptionContext context)
     {
         FileConfigurationSource source = context.Provider.Source;
         string file = source.FileProvider?.GetFileInfo(source.Path!).PhysicalPath ?? source.Path!;
@@ -94,7 +94,8 @@ internal static class SiloConfiguration
         while (cause is not JsonException && cause.InnerException is { } inner)
             cause = inner;
 
-        // The parser's positions are zero-based. Its message repeats them, so that part is removed.
+        // The JSON parser reports zero-based positions. Show them as one-based, and remove the zero-based values from
+        // the parser's message.
         string place = cause is JsonException { LineNumber: { } line, BytePositionInLine: { } at } ? $", line {line + 1}, character {at + 1}" : "";
         string what = cause.Message.Split(" LineNumber:")[0];
         return new StartupException(ExitCode.BadOptions, $"{file}{place}: {what}", context.Exception);

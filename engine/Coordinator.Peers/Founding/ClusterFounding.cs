@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Creates the initial peers of a silo in a cluster, one per group (rule 1).</summary>
+/// <summary>Creates the initial peers of a silo in a cluster, one per group (safety rule 1).</summary>
 /// <remarks>
 /// Each silo first stores a random storage ID. The silo whose ID sorts first bootstraps the cluster once it reaches all
 /// other silos and none of them knows of a cluster. The initial state lists the storage IDs that the silos reported. An
@@ -28,19 +28,19 @@ internal sealed partial class ClusterFounding(
     private readonly SemaphoreSlim _takingPart = new(1, 1);
     private volatile StoredSilo? _stored;
     private volatile ClusterBootstrap? _known;
-    private readonly string? _problemOfFounding =
-        EarlierStorage.ProblemOfFounding(options.Witness, restores: options.Restore is not null);
+    private readonly string? _bootstrapProblem =
+        EarlierStorage.BootstrapProblem(options.Witness, restores: options.Restore is not null);
 
-    private bool _isFounder;
+    private bool _isBootstrapper;
 
-    /// <summary>The reason why the bootstrap is waiting, for the status page.</summary>
+    /// <summary>A message for the status page that explains what the cluster bootstrap is waiting for.</summary>
     public string Waiting { get; private set; } = "";
 
     /// <summary>
     /// The reason why this silo must not help bootstrap a new cluster, or <see langword="null"/>. The silo can still
     /// join an existing cluster.
     /// </summary>
-    private string? ProblemOfFounding => _known is null && _stored is { Bootstrap: null } ? _problemOfFounding : null;
+    private string? BootstrapProblem => _known is null && _stored is { Bootstrap: null } ? _bootstrapProblem : null;
 
     /// <summary>Claims the database for this silo.</summary>
     /// <exception cref="GroupStartException">
@@ -54,7 +54,8 @@ internal sealed partial class ClusterFounding(
         if (silo.SiloId != options.SiloId)
         {
             throw new GroupStartException(
-                $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. Correct Coordinator:Cluster:SiloId, or give this server its own database.");
+                $"The database belongs to server {silo.SiloId}, but this is server {options.SiloId}. "
+                + $"Correct Coordinator:Cluster:SiloId, or give this server its own database.");
         }
         if (silo.Bootstrap is not null)
             _known = Checked(ClusterBootstrap.Parser.ParseFrom(silo.Bootstrap));
@@ -62,11 +63,11 @@ internal sealed partial class ClusterFounding(
     }
 
     /// <summary>
-    /// Prevents a completed restore from running again on the next start. A restore is allowed only if the database is
-    /// empty, or if it contains its part of the same restore and no group has had a leader yet.
+    /// Prevents a completed restore from running again on the next start. A restore is allowed in two cases: the
+    /// database is empty, or the same restore has already stored its peers there and no group has had a leader yet.
     /// </summary>
     /// <exception cref="GroupStartException">The restore is not allowed.</exception>
-    public async Task RefuseSecondRestoreAsync(CancellationToken cancellationToken)
+    public async Task RejectSecondRestoreAsync(CancellationToken cancellationToken)
     {
         if (_restore is null || _stored?.Bootstrap is null)
             return;
@@ -75,26 +76,27 @@ internal sealed partial class ClusterFounding(
         if (!await database.IsUntouchedAsync(GroupBootstrap.FirstTerm, cancellationToken))
         {
             throw new GroupStartException(
-                $"The database already contains cluster {new Guid(_known!.ClusterId.Span)}, which an earlier start restored from these files. Start without --restore.");
+                $"The database already contains cluster {new Guid(_known!.ClusterId.Span)}, which an earlier start restored from these files. "
+                + $"Start without --restore.");
         }
     }
 
     /// <summary>Creates the response to another silo's query about the cluster.</summary>
-    public BootstrapAnswer Answer()
+    public BootstrapAnswer Response()
     {
-        var answer = new BootstrapAnswer
+        var response = new BootstrapAnswer
         {
             Bootstrap = _known,
             Groups = options.Groups,
             Restore = _restore,
             TimeUs = time.GetUtcNow().ToUnixTimeMilliseconds() * 1000,
         };
-        // Report only a storage ID that is already stored, because it must survive a restart. Without it, no silo can
-        // bootstrap the cluster.
-        if (_stored is { } stored && ProblemOfFounding is null)
-            answer.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
-        answer.Silos.AddRange(_silos);
-        return answer;
+        // Report the storage ID only after it is stored, because it must survive a restart. No silo can bootstrap the
+        // cluster until this silo reports its storage ID.
+        if (_stored is { } stored && BootstrapProblem is null)
+            response.StorageId = ByteString.CopyFrom(stored.StorageId.ToByteArray());
+        response.Silos.AddRange(_silos);
+        return response;
     }
 
     /// <summary>Waits until the cluster is known and this silo has stored its initial peers.</summary>
@@ -124,7 +126,10 @@ internal sealed partial class ClusterFounding(
         }
     }
 
-    /// <summary>Adds a peer of any group. Adding the first peer also joins the database to the cluster.</summary>
+    /// <summary>
+    /// Stores a new peer of any group in this silo's database. If it is the first peer there, the database also becomes
+    /// part of the cluster.
+    /// </summary>
     /// <param name="add">
     /// Stores the peer. Its argument is the cluster data to store with the peer, or <see langword="null"/> if the
     /// database already belongs to the cluster.
@@ -167,7 +172,7 @@ internal sealed partial class ClusterFounding(
         // Publish the bootstrap record only after it is durable, because the other silos rely on it.
         _stored = settled;
         _known = bootstrap;
-        if (_isFounder)
+        if (_isBootstrapper)
             HostLog.ClusterFounded(log, clusterId, options.Groups, options.Groups * _silos.Length);
         HostLog.TookPart(log, clusterId, own.Count);
         _bootstrapper.LogRestored(bootstrap.Index);
@@ -175,8 +180,8 @@ internal sealed partial class ClusterFounding(
     }
 
     /// <summary>
-    /// Returns this silo's initial peers. The list is empty if the silo has none, or if they were created for a
-    /// database that it no longer has.
+    /// Returns the peers that the bootstrap record assigns to this silo. The list is empty if the record assigns none,
+    /// or if the silo's database has since been emptied or replaced.
     /// </summary>
     /// <exception cref="GroupStartException">
     /// The silo's restore options differ from those that the cluster was created with.
@@ -198,7 +203,8 @@ internal sealed partial class ClusterFounding(
             : throw GroupStartException.OtherGroups(cluster.Groups, options.Groups, isStoredHere: true);
     }
 
-    // Rule 21: with a different group count, names would map to groups that do not have their state.
+    // The group count must match. Otherwise, requests would be routed to a group that does not contain the requested
+    // key or lock (safety rule 21).
     private ClusterBootstrap Checked(ClusterBootstrap bootstrap) => GroupBootstrap.GroupsOf(bootstrap) == options.Groups
         ? bootstrap
         : throw GroupStartException.OtherGroups(GroupBootstrap.GroupsOf(bootstrap), options.Groups, isStoredHere: false);

@@ -6,7 +6,7 @@ namespace Coordinator.Peers;
 /// Compares a silo's restore options with those of another silo or of an existing cluster, and describes any
 /// difference.
 /// </summary>
-/// <remarks>Invariant: a silo takes part only in the restore that its own operator requested.</remarks>
+/// <remarks>Invariant: a silo takes part in a restore only if it was started with the same restore options.</remarks>
 internal static class RestoreAgreement
 {
     /// <summary>
@@ -15,14 +15,16 @@ internal static class RestoreAgreement
     /// </summary>
     public static string? Between(string silo, RestoreOrder? theirs, RestoreOrder? own) =>
         Difference(theirs, own) is { } differs
-            ? $"Server {silo} is set to restore {differs.Theirs}, but this server is set to restore {differs.Own}. Start all servers with the same snapshot files, --floor and --hold-back, or start all of them without these options."
+            ? $"Server {silo} is set to restore {differs.Theirs}, but this server is set to restore {differs.Own}. "
+                + $"Start all servers with the same snapshot files, --floor and --hold-back, or start all of them without these options."
             : null;
 
     /// <summary>
     /// Returns the reason why a silo cannot join an existing cluster, or <see langword="null"/> if it can.
     /// </summary>
     /// <param name="isListed">
-    /// Whether the silo must create its own initial peers. If not, it runs without peers and needs no snapshot files.
+    /// Whether the bootstrap record assigns initial peers to the silo. A silo without initial peers needs no snapshot
+    /// files.
     /// </param>
     public static string? With(ClusterBootstrap cluster, RestoreOrder? own, bool isListed)
     {
@@ -30,20 +32,25 @@ internal static class RestoreAgreement
         if (own is null)
         {
             return cluster.Restore is { } restore && isListed
-                ? $"Cluster {id} is being restored from snapshot files ({Describe(restore)}), and this server has not restored its part yet. Start it with --restore and the same files, --floor and --hold-back as the other servers."
+                ? $"Cluster {id} is being restored from snapshot files ({Describe(restore)}), and this server has not restored its part yet. "
+                    + $"Start it with --restore and the same files, --floor and --hold-back as the other servers."
                 : null;
         }
         return Difference(cluster.Restore, own) is { } differs
-            ? $"Cluster {id} already exists and restored {differs.Theirs}, but this server is set to restore {differs.Own}. A restore requires empty databases and the same options on all servers. If an earlier start created that cluster, start without --restore."
+            ? $"Cluster {id} already exists and restored {differs.Theirs}, but this server is set to restore {differs.Own}. "
+                + $"A restore requires empty databases and the same options on all servers. If an earlier start created that cluster, start without --restore."
             : null;
     }
 
     /// <summary>
-    /// Returns the message of a silo that has no snapshot files and waits for another silo to finish the restore.
+    /// Returns the status message for a silo that has no snapshot files and is waiting for another silo to finish the
+    /// restore.
     /// </summary>
     /// <param name="databases">The databases that have no peers yet.</param>
     public static string Lacking(ClusterBootstrap cluster, IEnumerable<string> databases) =>
-        $"Cluster {new Guid(cluster.ClusterId.Span)} is being restored from snapshot files ({Describe(cluster.Restore)}) and has no peers yet in {string.Join(", ", databases)}. Waiting for a server that is started with --restore and the same files, --floor and --hold-back as the first server.";
+        $"Cluster {new Guid(cluster.ClusterId.Span)} is being restored from snapshot files ({Describe(cluster.Restore)}) and "
+        + $"has no peers yet in {string.Join(", ", databases)}. Waiting for a server that is started with --restore and "
+        + $"the same files, --floor and --hold-back as the first server.";
 
     /// <summary>
     /// Describes the first difference between two sets of restore options, or returns <see langword="null"/> if they

@@ -15,7 +15,7 @@ namespace Coordinator.Peers;
 /// </summary>
 /// <remarks>
 /// Invariant: a silo creates its peers only if its initial state is byte-for-byte identical to that of the
-/// bootstrapping silo (rule 9).
+/// bootstrapping silo (safety rule 9).
 /// </remarks>
 internal static class RestoredBootstrap
 {
@@ -73,7 +73,8 @@ internal static class RestoredBootstrap
             return HashOf(own).Equals(state)
                 ? own
                 : throw new GroupStartException(
-                    $"Restoring the snapshot file of group {group} produced a different initial state than on the server that bootstrapped the cluster. Run the same Coordinator version on all servers.");
+                    $"Restoring the snapshot file of group {group} produced a different initial state than on the server that bootstrapped the cluster. "
+                    + $"Run the same Coordinator version on all servers.");
         })];
 
     private static NewPeer[] PeersOf(ClusterBootstrap bootstrap, int group, ClusterRestore restore) => GroupBootstrap.PeersOf(

@@ -12,11 +12,14 @@ namespace Coordinator.Grains;
 /// </remarks>
 public partial class GroupGateway
 {
-    /// <summary>The snapshot slot, which all groups of the silo share.</summary>
+    /// <summary>
+    /// The guard that limits the silo to one snapshot request at a time. All groups of the silo share it.
+    /// </summary>
     internal SnapshotSlot SnapshotSlot { get; set; } = new();
 
     /// <summary>
-    /// Takes a snapshot of the group as of some point after the call started. Dispose the result after sending it.
+    /// Takes a snapshot that reflects the group's state at some time after this call started. Dispose the result after
+    /// sending it.
     /// </summary>
     /// <param name="abandoned">Cancels the caller's wait with an <see cref="OperationCanceledException"/>.</param>
     public virtual async Task<SavedGroup> SaveAsync(int group, CancellationToken abandoned)
@@ -41,13 +44,14 @@ public partial class GroupGateway
                 SaveOutcome outcome = await future.Outcome.WaitAsync(abandoned);
                 if (outcome.State is not null)
                     return saved = new SavedGroup(ErrorCode.Ok, "", outcome.State, ReleaseSnapshotSlot);
-                if (!await IsForAnotherAsync(target, outcome.Error, LocateReader, abandoned))
+                if (!await ShouldRerouteAsync(target, outcome.Error, LocateReader, abandoned))
                     return Unsaved(outcome.Error, outcome.Message);
             }
         }
         finally
         {
-            // The snapshot is still created after the caller disconnects, so keep the slot until it completes.
+            // The replica continues to create the snapshot after the caller disconnects, so block other snapshot
+            // requests until it has finished.
             if (asked is { Outcome.IsCompleted: false })
                 RunInBackground(ReleaseAfterAsync(asked));
             else if (saved is null)
@@ -62,7 +66,8 @@ public partial class GroupGateway
 
     private SavedGroup WhyNotHere(RequestOrigin origin) =>
         _others is not null && _peers.Count == 0
-            ? Unsaved(ErrorCode.NotLeader, $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
+            ? Unsaved(ErrorCode.NotLeader,
+                $"This server cannot save a snapshot of group {_group} because it has no peer of that group. Use a server that has one.")
         : _others?.LeadersSilo(LocalStatus()) is not null
             ? Unsaved(ErrorCode.NotLeader, $"This server's peer of group {_group} is still catching up. Use another server.")
         : Unsaved(NoLeaderCodeFor(origin), NoLeaderText);

@@ -7,14 +7,17 @@ namespace Coordinator.Peers;
 /// <summary>Forwards requests to the leader's silo. This type is thread-safe.</summary>
 /// <remarks>
 /// After a leadership change, the previous leader's silo still completes most pending requests, because its replica
-/// also applies them. If that silo is unresponsive, its requests fail as soon as another leader is known, so that
-/// callers can turn to the new leader.
+/// continues to apply the log. If that silo is unresponsive, the requests fail as soon as another leader is known, so
+/// that callers can use the new leader.
 /// </remarks>
 /// <param name="isSuperseded">Returns whether the given silo is known to no longer host the leader.</param>
 internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isSuperseded, TimeProvider time)
 {
-    /// <summary>The maximum time that a healthy silo needs to respond to a request that involves no peer.</summary>
-    private static readonly TimeSpan AnswerMax = TimeSpan.FromMilliseconds(500);
+    /// <summary>
+    /// The timeout for a liveness probe. A healthy silo responds within this time, because the probe does not wait for
+    /// any peer.
+    /// </summary>
+    private static readonly TimeSpan MaxResponse = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The delay before a responsive silo is probed again.</summary>
     private static readonly TimeSpan Rest = TimeSpan.FromSeconds(1);
@@ -29,13 +32,14 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         {
             // Leadership may have changed between choosing the silo and incrementing the counter above.
             Check(silo, sent);
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Silent.Token);
+            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(abandoned, sent.Unresponsive.Token);
             return await others.AskAsync(silo, request, either.Token);
         }
         catch (OperationCanceledException) when (!abandoned.IsCancellationRequested)
         {
             return ForwardedAnswers.Failed(
-                ErrorCode.OutcomeUnknown, "The previous leader's server stopped responding, and another server is now the leader. The outcome of the request is unknown.");
+                ErrorCode.OutcomeUnknown,
+                "The previous leader's server stopped responding, and another server is now the leader. The outcome of the request is unknown.");
         }
         finally
         {
@@ -62,12 +66,12 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
     private async Task CheckAsync(string silo, SentTo sent)
     {
         // Probe with an empty request. Every version rejects it immediately, which shows that the silo is responsive.
-        Task<ForwardedAnswer> answer = others.AskAsync(silo, new ForwardedRequest(), sent.Silent.Token);
-        await Task.WhenAny(answer, Task.Delay(AnswerMax, time));
-        if (!answer.IsCompleted)
+        Task<ForwardedAnswer> response = others.AskAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
+        await Task.WhenAny(response, Task.Delay(MaxResponse, time));
+        if (!response.IsCompleted)
         {
             _sent.TryRemove(new KeyValuePair<string, SentTo>(silo, sent));
-            await sent.Silent.CancelAsync();
+            await sent.Unresponsive.CancelAsync();
             return;
         }
         await Task.Delay(Rest, time);
@@ -80,6 +84,6 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         public int Open;
         public bool IsChecked;
 
-        public CancellationTokenSource Silent { get; } = new();
+        public CancellationTokenSource Unresponsive { get; } = new();
     }
 }

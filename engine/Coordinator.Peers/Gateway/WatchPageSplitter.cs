@@ -3,15 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Splits a page of watch events into parts that fit in a frame. A large revision spans several parts and counts as
-/// delivered only with the last one. A watcher that disconnects in between receives the whole revision again.
+/// Splits a batch of watch events (a page) into parts that each fit in one wire frame. The events of a large revision
+/// can span several parts, and the revision counts as delivered only with its last part. A watcher that disconnects
+/// before that part receives the whole revision again.
 /// </summary>
 internal static class WatchPageSplitter
 {
     /// <summary>
     /// The maximum total size of the events in one part. A single event is never split, regardless of its size.
     /// </summary>
-    public const int PartBytesMax = 1024 * 1024;
+    public const int MaxPartBytes = 1024 * 1024;
 
     /// <summary>The encoding overhead of one event in a page, in bytes.</summary>
     private const int EventOverhead = 8;
@@ -23,7 +24,7 @@ internal static class WatchPageSplitter
         for (int i = 0; i < page.Events.Count; i++)
         {
             int size = page.Events[i].CalculateSize() + EventOverhead;
-            if (i > first && bytes + size > PartBytesMax)
+            if (i > first && bytes + size > MaxPartBytes)
             {
                 yield return Part(page, first, i);
                 (first, bytes) = (i, 0);
@@ -34,22 +35,22 @@ internal static class WatchPageSplitter
     }
 
     /// <summary>
-    /// Returns the page without the events of the first revision that the watch has already received. The original page
-    /// is not modified, because it can be shared.
+    /// Removes the events that the watcher has already received from a page that starts with a partially delivered
+    /// revision. The original page is not modified, because it can be shared.
     /// </summary>
-    public static WatchPage WithoutTold(WatchPage page, Watch watch)
+    public static WatchPage WithoutDelivered(WatchPage page, Watch watch)
     {
         if (watch.Config is not { AfterKey.Length: > 0 } config)
             return page;
-        int told = 0;
-        while (told < page.Events.Count && page.Events[told].Entry is { } entry && entry.ModifyRevision == config.FromRevision
+        int reported = 0;
+        while (reported < page.Events.Count && page.Events[reported].Entry is { } entry && entry.ModifyRevision == config.FromRevision
             && string.CompareOrdinal(entry.Key, config.AfterKey) <= 0)
         {
-            told++;
+            reported++;
         }
-        if (told == 0)
+        if (reported == 0)
             return page;
-        return Part(page, told, page.Events.Count);
+        return Part(page, reported, page.Events.Count);
     }
 
     private static WatchPage Part(WatchPage page, int first, int end)
@@ -62,7 +63,7 @@ internal static class WatchPageSplitter
             part.Continues = page.Continues;
             return part;
         }
-        // All revisions below that of the next event have been delivered.
+        // The next revision to deliver is that of the first event after this part. All earlier revisions are complete.
         part.NextRevision = page.Events[end].Entry.ModifyRevision;
         part.Continues = page.Events[end - 1].Entry.ModifyRevision == part.NextRevision;
         return part;

@@ -77,7 +77,7 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
             await _balancer.DisposeAsync();
     }
 
-    /// <summary>Polls all groups that have pending work on a single timer, and sleeps while there are none.</summary>
+    /// <summary>Uses a single timer to poll all groups that have pending work. Sleeps while no group has any.</summary>
     private async Task ReconcileAsync()
     {
         var busy = new HashSet<HostedGroup>(_groups);
@@ -91,12 +91,12 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
                 while (_changed.TryTake(out int group))
                     busy.Add(_groups[group]);
                 busy.RemoveWhere(group => !(group.Reconcile() | _quorum.Look(group)));
-                _quorum.Tell(count);
+                _quorum.Report(count);
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // Each group stops its own work in progress.
+            // No cleanup is needed here, because each group stops its own membership changes when it is disposed.
         }
     }
 }

@@ -6,13 +6,14 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Makes a follower forget its leader and campaign when the leader's silo is gone (rule 26). The followers campaign at
-/// staggered times, because a split vote would leave the group without a leader for another election timeout.
+/// Makes a follower forget its leader and start an election when the leader's silo is gone (safety rule 26). The
+/// followers start their elections at staggered times, because a split vote would leave the group without a leader for
+/// another election timeout.
 /// </summary>
 internal static class LostLeader
 {
     private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(150);
-    private static readonly TimeSpan JitterMax = TimeSpan.FromMilliseconds(30);
+    private static readonly TimeSpan MaxJitter = TimeSpan.FromMilliseconds(30);
 
     /// <summary>Makes the follower forget the leader, and schedules its campaign.</summary>
     /// <param name="isUp">Returns whether a member is running and can therefore also campaign.</param>
@@ -25,7 +26,7 @@ internal static class LostLeader
         int before = status.Membership.Peers.Count(other => other.Id != leader && other.Id != follower.Peer
             && TurnOf(other.Id, follower, status) < TurnOf(follower.Peer, follower, status)
             && status.Membership.ConfState.Voters.Contains(other.Id) && isUp(other));
-        _ = CampaignAsync(follower, (Turn * before) + (JitterMax * Random.Shared.NextDouble()), time);
+        _ = CampaignAsync(follower, (Turn * before) + (MaxJitter * Random.Shared.NextDouble()), time);
     }
 
     private static int TurnOf(PeerId peer, PeerLoop follower, ReplicaStatus status) =>

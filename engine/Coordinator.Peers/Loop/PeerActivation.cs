@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Takes over a peer's storage. All hosts use the same steps.</summary>
+/// <summary>Activates a peer by taking ownership of its rows in the database. All hosts use the same steps.</summary>
 internal static class PeerActivation
 {
     private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(250);
@@ -21,10 +21,10 @@ internal static class PeerActivation
         TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
         // Read the durability marker before activating, so that it describes only earlier activations.
-        IWitness? witness = options.Of(key, storageId);
-        StorageWitness? known = await ReadAsync(key, witness, log, cancellationToken);
+        IDurabilityMarker? marker = options.Of(key, storageId);
+        StorageWitness? known = await ReadAsync(key, marker, log, cancellationToken);
         if (options is { Renews: true, TrustStorage: false } && known is { Moment.Origin: 0, Verdict: null })
-            known = await CheckForRestoreAsync(key, known, witness!, database, time, log, cancellationToken);
+            known = await CheckForRestoreAsync(key, known, marker!, database, time, log, cancellationToken);
         var evidence = new StorageEvidence(known)
         {
             IsTrusted = options.TrustStorage,
@@ -35,21 +35,23 @@ internal static class PeerActivation
         {
             switch (await database.ActivateAsync(key, owner, cancellationToken))
             {
-                // The storage was renewed, but the response to that write was lost.
+                // Recovery from data loss gave the peer a new storage ID, but the response to that write was lost.
+                // Start again with the new ID.
                 case ActivationResult.Activated { Peer.StorageId: var other } when options.Renews && other != storageId:
                     return await ActivateAsync(key, other, database, options, owner, limit, time, log, cancellationToken);
                 case ActivationResult.Activated activated when await RenewAsync(activated.Peer, evidence, database, options, time, log, cancellationToken):
                     break;
                 case ActivationResult.Activated activated:
-                    // The operator trusts the storage, so delete old evidence that would contradict this activation.
+                    // The operator has set TrustStorage, so delete the old durability marker, which could contradict
+                    // this activation.
                     if (options.TrustStorage)
                     {
                         await ForgetAsync(key, storageId, options, log, cancellationToken);
-                        // Use a new instance, because the old one would skip writing values that it read from the
-                        // deleted rows.
-                        witness = options.Of(key, storageId);
+                        // Create a new durability marker object. The old object has cached the deleted values and would
+                        // skip writing them again.
+                        marker = options.Of(key, storageId);
                     }
-                    return new ActivatedPeer(activated.Peer, evidence, witness);
+                    return new ActivatedPeer(activated.Peer, evidence, marker);
                 case ActivationResult.Unavailable unavailable when time.GetElapsedTime(startedAt) < limit:
                     HostLog.ReactivationWaits(log, key.ToString(), unavailable.Reason.Message);
                     await Task.Delay(Retry, time, cancellationToken);
@@ -57,21 +59,22 @@ internal static class PeerActivation
                 case ActivationResult.Corrupt corrupt:
                     // The peer runs only to report the corrupt row. It does not participate in the group and must be
                     // replaced.
-                    return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, witness);
+                    return new ActivatedPeer(LoadedPeer.Damaged(key, storageId, corrupt.Row), evidence, marker);
                 case ActivationResult.Missing:
                     throw new GroupStartException($"Peer {key} was not found in its database.");
-                case var refused:
-                    throw new GroupStartException($"Peer {key} cannot be activated: {refused}");
+                case var rejected:
+                    throw new GroupStartException($"Peer {key} cannot be activated: {rejected}");
             }
         }
     }
 
     /// <summary>
-    /// Checks whether storage without a recorded origin was restored from a dump. The activation erases the evidence, so
-    /// the verdict is stored first.
+    /// Checks whether the database was restored from a dump, for a durability marker that does not record which
+    /// transaction created the peer's row. Activating the peer erases the signs of a restore, so a positive result is
+    /// first written to the marker.
     /// </summary>
     private static async Task<StorageWitness> CheckForRestoreAsync(
-        PeerKey key, StorageWitness known, IWitness witness, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
+        PeerKey key, StorageWitness known, IDurabilityMarker marker, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -80,7 +83,7 @@ internal static class PeerActivation
                 if (!await database.IsUnusedRestoreAsync(key, cancellationToken))
                     return known;
                 StorageWitness restored = known with { Verdict = StorageRenewal.Copied };
-                await witness.WriteAsync(restored, cancellationToken);
+                await marker.WriteAsync(restored, cancellationToken);
                 return restored;
             }
             catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
@@ -91,7 +94,10 @@ internal static class PeerActivation
         }
     }
 
-    /// <summary>Renews the storage of a single-peer group if its database may have lost data.</summary>
+    /// <summary>
+    /// Recovers a single-peer group if its database may have lost data, by replacing the peer's storage with a new
+    /// state.
+    /// </summary>
     /// <returns>
     /// <see langword="true"/> if the peer must be activated again because the stored state has changed or may have
     /// changed.
@@ -122,14 +128,15 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Creates a peer's durability marker before its rows. The marker then confirms the rows, so the peer does not have
-    /// to wait for silos that have not joined yet. An existing marker is kept, because it describes earlier rows.
+    /// Creates a peer's durability marker before the peer's rows are created. The peer can then verify its storage
+    /// against the marker and does not have to wait for silos that have not joined yet. An existing marker is kept,
+    /// because it describes earlier rows.
     /// </summary>
     public static async Task PrepareAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)
     {
-        if (options.Of(key, storageId) is { } witness)
-            await witness.PrepareAsync(await database.ReadMomentAsync(cancellationToken), cancellationToken);
+        if (options.Of(key, storageId) is { } marker)
+            await marker.PrepareAsync(await database.ReadMomentAsync(cancellationToken), cancellationToken);
     }
 
     /// <summary>
@@ -145,14 +152,17 @@ internal static class PeerActivation
             await options.Of(peer.Key, peer.StorageId)!.PrepareAsync(moment, cancelled));
     }
 
-    /// <summary>Deletes the durability marker of a peer whose rows were deleted. A failure only wastes space.</summary>
+    /// <summary>
+    /// Deletes the durability marker of a peer whose rows were deleted. A failure is only logged, because a leftover
+    /// marker merely wastes space.
+    /// </summary>
     public static async Task ForgetAsync(
         PeerKey key, Guid storageId, WitnessOptions options, ILogger log, CancellationToken cancellationToken)
     {
         try
         {
-            if (options.Of(key, storageId) is { } witness)
-                await witness.DeleteAsync(cancellationToken);
+            if (options.Of(key, storageId) is { } marker)
+                await marker.DeleteAsync(cancellationToken);
         }
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
@@ -161,17 +171,17 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Reads the durability marker. An unreadable marker is treated as missing, so the peer checks its storage with all
-    /// other voters instead.
+    /// Reads the durability marker. An unreadable marker is treated as missing, and the peer then asks all other voters
+    /// whether its database was rolled back.
     /// </summary>
     private static async Task<StorageWitness?> ReadAsync(
-        PeerKey key, IWitness? witness, ILogger log, CancellationToken cancellationToken)
+        PeerKey key, IDurabilityMarker? marker, ILogger log, CancellationToken cancellationToken)
     {
-        if (witness is null)
+        if (marker is null)
             return null;
         try
         {
-            return await witness.ReadAsync(cancellationToken);
+            return await marker.ReadAsync(cancellationToken);
         }
         catch (Exception problem) when (problem is CorruptRowException or IOException or UnauthorizedAccessException)
         {

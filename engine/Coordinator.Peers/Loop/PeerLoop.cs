@@ -14,7 +14,8 @@ namespace Coordinator.Grains;
 
 /// <summary>
 /// Runs one peer and exclusively owns its replica. Requests, messages and storage results arrive through an inbox. Each
-/// turn feeds the queued inputs to the replica and then executes the resulting effects.
+/// iteration of the loop, called a turn, feeds the queued inputs to the replica and then executes the resulting
+/// effects.
 /// </summary>
 /// <remarks>Invariant: a turn never awaits, so a slow caller or database cannot block Raft.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -27,17 +28,20 @@ public sealed class PeerLoop : IAsyncDisposable
     internal const string HasLeft = "It has left the group.";
 
     /// <summary>The maximum number of requests in the inbox. Further requests are rejected as overloaded.</summary>
-    internal const int RequestsMax = 16_384;
+    internal const int MaxRequests = 16_384;
 
     /// <summary>
     /// The maximum number of Raft messages in the inbox. Further messages are dropped, as on a congested network.
     /// </summary>
-    internal const int MessagesMax = 16_384;
+    internal const int MaxMessages = 16_384;
 
-    /// <summary>The maximum number of inputs per turn, so that a flood of inputs does not delay earlier ones.</summary>
-    private const int BatchMax = 8_192;
+    /// <summary>
+    /// The maximum number of inputs that one loop iteration processes, so that a flood of inputs does not delay the
+    /// responses to earlier ones.
+    /// </summary>
+    private const int MaxBatch = 8_192;
 
-    private static readonly TimeSpan RollbackTold = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RollbackLogInterval = TimeSpan.FromMinutes(1);
 
     private readonly Channel<PeerInput> _inbox = Channel.CreateUnbounded<PeerInput>(
         new UnboundedChannelOptions { SingleReader = true });
@@ -59,10 +63,10 @@ public sealed class PeerLoop : IAsyncDisposable
     private int _tickQueued;
 
     /// <summary>
-    /// The time of the last log message about a caller's index that the group lacks. The message is rate-limited,
-    /// because any client can send an arbitrary index.
+    /// The timestamp at which the peer last logged that a caller has seen a higher log index than the group has. That
+    /// message is rate-limited, because any client can send an arbitrary index.
     /// </summary>
-    private long? _rollbackToldAt;
+    private long? _rollbackLoggedAt;
     private volatile ReplicaStatus _status;
 
     /// <param name="send">Sends an envelope to another peer on a best-effort basis. Must not block.</param>
@@ -82,7 +86,7 @@ public sealed class PeerLoop : IAsyncDisposable
         Database = database;
         _replica = new ReplicaMachine(options, activated.Loaded, NowUs(), activated.Evidence);
         _storage = new PeerStorageWorker(
-            activated.Loaded.Key, database, activated.Witness, owner, input => _inbox.Writer.TryWrite(input), time, log);
+            activated.Loaded.Key, database, activated.DurabilityMarker, owner, input => _inbox.Writer.TryWrite(input), time, log);
         _status = _replica.GetStatus();
         if (_status.Service is ServiceState.Stopped or ServiceState.Quarantined)
             HostLog.PeerHalted(log, Key, _status.Service, _status.Detail ?? "");
@@ -109,19 +113,24 @@ public sealed class PeerLoop : IAsyncDisposable
     internal PeerAddition? Addition { get; set; }
 
     /// <summary>
-    /// Whether the next activation renews storage that was rolled back, provided that this is the group's only peer.
+    /// Whether the peer recovers automatically from a database rollback at its next activation. This applies only if it
+    /// is the group's only peer.
     /// </summary>
     internal bool RenewsStorage { get; init; }
 
-    /// <summary>Whether the peer has stopped so that its storage can be renewed.</summary>
+    /// <summary>
+    /// Whether the peer has stopped after a database rollback and must be activated again to recover from the data
+    /// loss.
+    /// </summary>
     internal bool IsToBeRenewed => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
 
     /// <summary>
-    /// Called after each turn publishes a new status, starting no later than the second turn. Must not block.
+    /// A callback that runs after each loop iteration has published the peer's status. It may be skipped for the first
+    /// iteration. It must not block.
     /// </summary>
     internal Action? TurnEnded { get; init; }
 
-    /// <summary>The status at the end of the last turn.</summary>
+    /// <summary>The peer's status at the end of the last loop iteration.</summary>
     public ReplicaStatus Status => _status;
 
     /// <summary>
@@ -129,7 +138,7 @@ public sealed class PeerLoop : IAsyncDisposable
     /// </summary>
     internal bool TryPost(Envelope envelope)
     {
-        if (Interlocked.Increment(ref _messages) <= MessagesMax && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
+        if (Interlocked.Increment(ref _messages) <= MaxMessages && _inbox.Writer.TryWrite(new PeerInput.FromPeer(envelope)))
             return true;
         Interlocked.Decrement(ref _messages);
         return false;
@@ -176,7 +185,7 @@ public sealed class PeerLoop : IAsyncDisposable
 
     private bool TryPostRequest<TFuture>(TFuture future, Action<ReplicaMachine, TFuture> submit)
     {
-        if (Interlocked.Increment(ref _requests) <= RequestsMax
+        if (Interlocked.Increment(ref _requests) <= MaxRequests
             && _inbox.Writer.TryWrite(new PeerInput.Request<TFuture>(future, submit)))
         {
             return true;
@@ -203,8 +212,8 @@ public sealed class PeerLoop : IAsyncDisposable
             }
             catch (Exception broken)
             {
-                // An invariant was violated or a command could not be parsed, so the peer must stop (rule 4). The loop
-                // keeps draining the inbox, so that pending and new requests get a response.
+                // An invariant was violated or a command could not be parsed, so the peer must stop (safety rule 4).
+                // The loop keeps draining the inbox, so that pending and new requests get a response.
                 HostLog.PeerBroken(_log, Key.ToString(), broken);
                 Execute(_replica.Break($"{broken.GetType().Name}: {broken.Message}"));
             }
@@ -214,10 +223,11 @@ public sealed class PeerLoop : IAsyncDisposable
     private void Turn()
     {
         _replica.BeginTurn(NowUs(), _time.GetUtcNow().ToUnixTimeMilliseconds());
-        for (int count = 0; count < BatchMax && _inbox.Reader.TryRead(out PeerInput? input); count++)
+        for (int count = 0; count < MaxBatch && _inbox.Reader.TryRead(out PeerInput? input); count++)
             Feed(input);
         Execute(_replica.EndTurn());
-        // Decide this only after a turn. Anything that wakes the replica causes a turn, so no tick is missed.
+        // An idle replica needs no timer ticks. Checking after each iteration is enough, because any input that wakes
+        // the replica also runs an iteration.
         if (_replica.IsQuiesced)
             _ticks.Remove(_tick);
         else
@@ -254,7 +264,7 @@ public sealed class PeerLoop : IAsyncDisposable
             case PeerInput.Reactivated reactivated:
                 _replica.Reactivated(reactivated.Loaded);
                 break;
-            case PeerInput.WitnessRecorded recorded:
+            case PeerInput.DurabilityMarkerRecorded recorded:
                 _replica.WitnessRecorded(recorded.Mark);
                 break;
             case PeerInput.WentBack wentBack:
@@ -281,23 +291,23 @@ public sealed class PeerLoop : IAsyncDisposable
         _status = _replica.GetStatus();
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)
             (ticket as CommandFuture)?.SetQueued(waitIndex);
-        foreach ((CommandTicket ticket, CommandAnswer answer) in effects.Completed)
-            (ticket as CommandFuture)?.SetAnswer(answer);
-        foreach ((QueryTicket ticket, QueryAnswer answer) in effects.Answered)
-            ((QueryFuture)ticket).SetAnswer(answer);
+        foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
+            (ticket as CommandFuture)?.SetResponse(response);
+        foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
+            ((QueryFuture)ticket).SetResponse(response);
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
             ((WatchFuture)ticket).SetPage(page);
         foreach ((SaveTicket ticket, SaveOutcome outcome) in effects.Saved)
             ((SaveFuture)ticket).SetOutcome(outcome);
-        foreach ((KeepAliveTicket ticket, KeepAliveAnswer answer) in effects.KeptAlive)
-            ((KeepAliveFuture)ticket).SetAnswer(answer);
+        foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
+            ((KeepAliveFuture)ticket).SetResponse(response);
         foreach (EndedSession session in effects.SessionsEnded)
             _sessionEnded(session);
         foreach (ReplicaWarning warning in effects.Warnings)
             HostLog.Warn(_log, Key.ToString(), warning);
-        if (effects.WitnessedIndex != 0 && (_rollbackToldAt is not { } told || _time.GetElapsedTime(told) > RollbackTold))
+        if (effects.WitnessedIndex != 0 && (_rollbackLoggedAt is not { } reported || _time.GetElapsedTime(reported) > RollbackLogInterval))
         {
-            _rollbackToldAt = _time.GetTimestamp();
+            _rollbackLoggedAt = _time.GetTimestamp();
             HostLog.CallerHasSeenMore(_log, Key.Group, effects.WitnessedIndex, _status.AppliedIndex);
         }
         if (effects.WentBack is { } why && !IsToBeRenewed)
@@ -322,8 +332,8 @@ public sealed class PeerLoop : IAsyncDisposable
     }
 
     /// <summary>
-    /// Serializes and sends a snapshot in the background. A large snapshot takes seconds and must not block the peer or
-    /// the link.
+    /// Serializes and sends a snapshot in the background. A large snapshot takes seconds to serialize, which must not
+    /// block the peer loop or the connection to the other silo.
     /// </summary>
     private async Task SendSnapshotAsync(Envelope envelope)
     {

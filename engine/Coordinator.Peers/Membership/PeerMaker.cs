@@ -11,10 +11,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Creates and starts a peer at one location before the leader proposes it as a member (rule 1).</summary>
+/// <summary>
+/// Creates and starts a peer at one location before the leader proposes it as a member (safety rule 1).
+/// </summary>
 /// <remarks>
-/// Invariants: the storage ID is random and unique to this database. One nonce creates exactly one peer, regardless of
-/// retries. The data of other peers is never modified.
+/// Invariants: the storage ID is random and unique to this database. All requests with the same nonce create exactly
+/// one peer. The data of other peers is never modified.
 /// </remarks>
 internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
 {
@@ -31,7 +33,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
             HostLog.PeerNotMade(log, new PeerKey(location.Group, id), e);
-            return Refused(
+            return Rejected(
                 ErrorCode.OutcomeUnknown,
                 $"The database is unavailable ({location.Title}), and the peer may or may not have been created. It is safe to retry.");
         }
@@ -46,11 +48,12 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
             return await KnownAsync(known, purpose, cancellationToken);
         if (id.IsNone)
             return new PeerMade();
-        // The leader must first finish the addition that was interrupted at this location.
+        // An interrupted request has already created a peer with this ID here. The leader must finish adding that peer
+        // first.
         if (location.IsMade(id))
-            return Refused(ErrorCode.PeerChangeInProgress);
+            return Rejected(ErrorCode.PeerChangeInProgress);
         if (location.Other(purpose) is { } other)
-            return Refused(ErrorCode.PeerChangeRefused, $"{location.Title} already has peer {other} and can have only one peer per group.");
+            return Rejected(ErrorCode.PeerChangeRefused, $"{location.Title} already has peer {other} and can have only one peer per group.");
         return await StoreAsync(
             new PeerAddition(
                 new PeerKey(location.Group, id), new Guid(RandomNumberGenerator.GetBytes(CommandRules.StorageIdBytes)), nonce,
@@ -62,7 +65,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
     {
         if (known.StaysLearner != purpose.StaysLearner || known.Replaces.Value != purpose.Replaces)
         {
-            return Refused(
+            return Rejected(
                 ErrorCode.RequestMismatch, "The nonce was already used with a different value for \"learner\" or \"replaces\".");
         }
         // An earlier attempt may have stored the peer without starting it.
@@ -92,9 +95,9 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
     }
 
     /// <summary>
-    /// Adopts existing rows whose peer ID no member has had yet. An earlier attempt created them and was interrupted or
-    /// had an unknown outcome. If the rows record a purpose, that earlier addition is completed. Otherwise, they are
-    /// used for the current addition.
+    /// Reuses the rows of a peer that was stored but never became a member, because an earlier attempt was interrupted
+    /// or had an unknown outcome. If the rows record which request created them, that earlier request is completed.
+    /// Otherwise, the rows are used for the current request.
     /// </summary>
     private async Task<PeerMade> TakeAsync(PeerAddition addition, CancellationToken cancellationToken)
     {
@@ -104,7 +107,7 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         if (earlier is null)
             await location.Storage.WriteAdditionAsync(addition, cancellationToken);
         await location.RunAsync(earlier ?? addition, cancellationToken);
-        return earlier is null ? Made(addition) : Refused(ErrorCode.PeerChangeInProgress);
+        return earlier is null ? Made(addition) : Rejected(ErrorCode.PeerChangeInProgress);
     }
 
     private static PeerMade Made(PeerAddition addition) => new()
@@ -113,6 +116,6 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
         StorageId = ByteString.CopyFrom(addition.StorageId.ToByteArray()),
     };
 
-    internal static PeerMade Refused(ErrorCode code, string? message = null) =>
+    internal static PeerMade Rejected(ErrorCode code, string? message = null) =>
         new() { Error = code, Message = message ?? ErrorText.Of(code) };
 }

@@ -52,11 +52,13 @@ internal sealed class LogReplay
             return;
         }
         Command? command = entry.Data.IsEmpty ? null : Command.Parser.ParseFrom(entry.Data.Span);
-        // This version cannot interpret the entries that a newer version wrote after this point (rule 25).
+        // The entry upgrades the group to a feature level that this version does not support, so later entries could be
+        // misinterpreted (safety rule 25).
         if (command?.RaiseFeatureLevel is { } raise && raise.Level > FeatureLevels.Known)
         {
             throw new RecoveryException(
-                $"Entry {entry.Index} raises the group to feature level {raise.Level}, but this version supports only level {FeatureLevels.Known}. Use a newer version of Coordinator.");
+                $"Entry {entry.Index} raises the group to feature level {raise.Level}, but this version supports only level {FeatureLevels.Known}. "
+                + $"Use a newer version of Coordinator.");
         }
         State.Apply(entry.Index, entry.Term, entry.Stamp, command, _effects);
     }

@@ -9,12 +9,15 @@ using Google.Protobuf;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both, a location
-/// is a silo.
+/// Implements <see cref="IPeerHost"/> for the embedded host and for a silo with its own database. In both cases, the
+/// storage location of a peer is identified by a silo ID.
 /// </summary>
 public sealed partial class SiloGroup
 {
-    /// <summary>This silo's member whose storage is lost, or <c>PeerId.None</c> if there is none.</summary>
+    /// <summary>
+    /// The group member that is assigned to this silo but whose storage is lost, or <c>PeerId.None</c> if there is
+    /// none.
+    /// </summary>
     private PeerId _lost;
 
     Guid IPeerHost.ClusterId => ClusterId;
@@ -28,8 +31,8 @@ public sealed partial class SiloGroup
     TimeSpan? IPeerHost.ReplaceLostAfter => Others is null ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
     /// <summary>
-    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because the silo
-    /// serves through the other silos.
+    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because this silo
+    /// then forwards requests to the other silos.
     /// </summary>
     bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
     { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
@@ -63,15 +66,15 @@ public sealed partial class SiloGroup
         if (location == Options.SiloId)
             return null;
         if (location.Length == 0)
-            return PeerAdministrator.Refused(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
+            return PeerAdministrator.Rejected(ErrorCode.SiloNotFound, "Specify the server for the new peer in \"silo\".");
         if (Others is not { } others || !others.IsListed(location))
         {
-            return PeerAdministrator.Refused(
+            return PeerAdministrator.Rejected(
                 ErrorCode.SiloNotFound, $"Server {location} is not listed in Coordinator:Cluster:Silos on the leader's server {Options.SiloId}.");
         }
         return others.RunsAll(location)
             ? null
-            : PeerAdministrator.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
+            : PeerAdministrator.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable, starting or stopping.");
     }
 
     async Task<PeerMade> IPeerHost.MakeAsync(
@@ -85,35 +88,38 @@ public sealed partial class SiloGroup
             ClusterId = ByteString.CopyFrom(ClusterId.ToByteArray()),
             Purpose = purpose,
         };
-        // Use a timeout, because other changes wait for this one.
+        // Use a timeout, because all other membership changes of the group are blocked until this request completes.
         using var limit = new CancellationTokenSource(Options.LeaderTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
-        ForwardedAnswer answer;
+        ForwardedAnswer response;
         try
         {
-            answer = await Others!.AskAsync(location, new ForwardedRequest { MakePeer = request }, either.Token);
+            response = await Others!.AskAsync(location, new ForwardedRequest { MakePeer = request }, either.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            answer = new ForwardedAnswer();
+            response = new ForwardedAnswer();
         }
-        if (answer.PeerMade is { } made)
+        if (response.PeerMade is { } made)
             return made;
         // If the request or response was lost, the peer may still have been created.
-        return answer.Failure?.Code is null or ErrorCode.OutcomeUnknown
-            ? PeerMaker.Refused(
+        return response.Failure?.Code is null or ErrorCode.OutcomeUnknown
+            ? PeerMaker.Rejected(
                 ErrorCode.OutcomeUnknown, $"Server {location} did not confirm whether it created the peer. It is safe to retry.")
-            : PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {answer.Failure.Message}");
+            : PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Server {location} is unreachable: {response.Failure.Message}");
     }
 
-    /// <summary>Treats an unreported peer as missing if its silo runs all peers that are in its database.</summary>
+    /// <summary>
+    /// Returns whether a peer for which no silo reports a status is missing. It is missing if its silo has already
+    /// started every peer in its database.
+    /// </summary>
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
 
     AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
-        // An unreported learner is not lost, because it has only just been created.
+        // Only a voter can be described as lost. A learner without a status report has probably just been created.
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
             return AbsentPeer.Lost(Others is null
@@ -146,7 +152,9 @@ public sealed partial class SiloGroup
         _lost = lost;
         Gateway.Notice = Peers.Count > 0 ? null
             : lost.IsNone ? $"Server {Options.SiloId} has no peer of the group and forwards requests to the other servers. You can add a peer to it."
-            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. This server forwards requests to the other servers until the peer is replaced.";
+            : $"Peer {lost} is lost, because server {Options.SiloId} no longer has the database that stored it. "
+                + $"The peer cannot restart from an empty database, which lacks its votes and acknowledged entries. "
+                + $"This server forwards requests to the other servers until the peer is replaced.";
     }
 
     private string? OwnServer() => Others is null ? "here" : OtherSilos.NameOf(Storage.Health.System);
@@ -155,13 +163,13 @@ public sealed partial class SiloGroup
     private async Task<PeerMade> MakeForOtherAsync(MakePeer request, CancellationToken cancellationToken)
     {
         if (request.ClusterId.Length != 16 || new Guid(request.ClusterId.Span) != ClusterId || !AllRun)
-            return PeerMaker.Refused(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
+            return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
         if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
-            return PeerMaker.Refused(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
+            return PeerMaker.Rejected(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
         // Use a timeout to avoid a deadlock between two silos that both believe that they host the leader and call each
         // other.
         if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
-            return PeerMaker.Refused(ErrorCode.PeerChangeInProgress);
+            return PeerMaker.Rejected(ErrorCode.PeerChangeInProgress);
         try
         {
             return await _maker.MakeAsync(new PeerId(request.PeerId), request.Purpose, cancellationToken);

@@ -8,7 +8,10 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers;
 
 /// <summary>This silo's own database as a location for new peers.</summary>
-/// <remarks>Invariant: in a cluster, it stores only one permanent peer per group.</remarks>
+/// <remarks>
+/// Invariant: in a cluster, the database stores only one peer per group, apart from a peer that is being replaced or
+/// has left.
+/// </remarks>
 internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocation
 {
     public int Group => group.Group;
@@ -36,7 +39,7 @@ internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocatio
         PeerActivation.PrepareAsync(key, storageId, group.Storage, group.Options.Witness, cancellationToken);
 
     public Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken) =>
-        group.Founding is { } founding ? founding.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);
+        group.Bootstrap is { } bootstrap ? bootstrap.TakePartAsync(group.ClusterId, add, cancellationToken) : add(null);
 
     public async Task RunAsync(PeerAddition addition, CancellationToken cancellationToken)
     {

@@ -19,8 +19,8 @@ internal static class FileLock
     {
         try
         {
-            // Open for writing, because NFS grants an exclusive lock only to writers, and .NET silently continues
-            // without the lock otherwise.
+            // Open the file for writing, because NFS grants an exclusive lock only to writers. If the file were opened
+            // read-only there, .NET would silently continue without the lock.
             return TryOpen(path, FileShare.None, FileAccess.ReadWrite);
         }
         catch (UnauthorizedAccessException)
@@ -38,7 +38,7 @@ internal static class FileLock
     /// <summary>
     /// Returns whether the exception means that the file is locked, as opposed to another error such as a full disk.
     /// </summary>
-    public static bool IsHeld(IOException refusal) => refusal.HResult is WindowsSharingViolation or LinuxWouldBlock or MacWouldBlock;
+    public static bool IsHeld(IOException rejection) => rejection.HResult is WindowsSharingViolation or LinuxWouldBlock or MacWouldBlock;
 
     /// <summary>Polls until the lock is acquired.</summary>
     public static async Task<T> WaitAsync<T>(Func<T?> tryGet, CancellationToken cancellationToken)

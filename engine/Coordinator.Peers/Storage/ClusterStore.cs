@@ -5,8 +5,10 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Writes and reads the rows that the bootstrap creates.</summary>
-/// <remarks>Invariant: the cluster row is inserted once, together with the database's first peer (rule 1).</remarks>
+/// <summary>Writes and reads the cluster and peer rows that are created when a cluster is bootstrapped.</summary>
+/// <remarks>
+/// Invariant: the cluster row is inserted once, together with the database's first peer (safety rule 1).
+/// </remarks>
 internal static class ClusterStore
 {
     private const string PeersQuery = "SELECT group_id, peer_id, storage_id, identity_checksum FROM coordinator.peer";
@@ -47,7 +49,7 @@ internal static class ClusterStore
         }
 
         await using NpgsqlTransaction transaction = await connection.BeginTransactionAsync();
-        await RefuseUnlessEmptyAsync(connection);
+        await RejectUnlessEmptyAsync(connection);
         await InsertAsync(connection, clusterId, groups);
         await PeerRows.InsertAsync(connection, peers);
 
@@ -115,7 +117,7 @@ internal static class ClusterStore
         return peers;
     }
 
-    private static async Task RefuseUnlessEmptyAsync(NpgsqlConnection connection)
+    private static async Task RejectUnlessEmptyAsync(NpgsqlConnection connection)
     {
         await using var command = new NpgsqlCommand(
             """

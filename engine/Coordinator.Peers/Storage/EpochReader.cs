@@ -6,7 +6,7 @@ using Npgsql;
 
 namespace Coordinator.Peers.Storage;
 
-/// <summary>Reads the epochs of all peers with one query for all waiting callers (rule 6).</summary>
+/// <summary>Reads the epochs of all peers with one query for all waiting callers (safety rule 6).</summary>
 /// <remarks>
 /// Invariant: each result comes from a SELECT that started after the request. A caller that arrives during a query
 /// waits for the next one.
@@ -78,9 +78,9 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
     {
         try
         {
-            if (connections.Refusals is { Count: > 0 } refusals)
+            if (connections.Rejections is { Count: > 0 } rejections)
             {
-                throw DatabaseConnections.Refused(refusals);
+                throw DatabaseConnections.Rejected(rejections);
             }
 
             if (connections.Generation is var generation && generation != _generation)

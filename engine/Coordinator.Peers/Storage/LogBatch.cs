@@ -6,11 +6,12 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// A row of the <c>log_batch</c> table, which stores entries that were written together. It costs the server little
-/// more than a row with one entry.
+/// A row of the <c>log_batch</c> table, which stores several log entries that were written together. Such a row costs
+/// PostgreSQL little more than a row with one entry.
 /// </summary>
 /// <remarks>
-/// Invariant: the bytes never change. Compaction and tail replacement only narrow the range of valid indexes.
+/// Invariant: the bytes never change. Compacting the log or replacing its last entries only narrows the range of valid
+/// indexes.
 /// </remarks>
 /// <param name="Bytes">
 /// The index of the first entry, followed by the term, timestamp, checksum, length, type and data of each entry.
@@ -19,16 +20,16 @@ namespace Coordinator.Peers.Storage;
 internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[] Bytes)
 {
     /// <summary>
-    /// The maximum number of entries per row. It is part of the stored format, because compaction searches only this
-    /// far for the row that it truncates.
+    /// The maximum number of entries per row. This limit is part of the stored format, because log compaction searches
+    /// only this many indexes ahead for the row that it must truncate.
     /// </summary>
-    public const int EntriesMax = 256;
+    public const int MaxEntries = 256;
 
     /// <summary>
     /// The maximum row size that fits in one page. PostgreSQL splits a larger row into 2 kB chunks, each stored as a
     /// separate row.
     /// </summary>
-    private const int BytesMax = 8_000;
+    private const int MaxBytes = 8_000;
 
     private const int StampAt = 8, ChecksumAt = 16, LengthAt = 20, TypeAt = 24, DataAt = 25;
 
@@ -42,7 +43,7 @@ internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[]
             int length = sizeof(long);
             do
                 length += DataAt + entries[to++].Data.Length;
-            while (to < entries.Count && to - from < EntriesMax && length + DataAt + entries[to].Data.Length <= BytesMax);
+            while (to < entries.Count && to - from < MaxEntries && length + DataAt + entries[to].Data.Length <= MaxBytes);
 
             byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
             BinaryPrimitives.WriteInt64BigEndian(bytes, entries[from].Index);

@@ -18,7 +18,7 @@ internal sealed class SharedWriter : IAsyncDisposable
     /// The assumed maximum size of a log that a leader's snapshot replaces. A former leader may have retained this much
     /// for its followers.
     /// </summary>
-    private const long ReplacedBytesMax = 1L << 30;
+    private const long MaxReplacedBytes = 1L << 30;
 
     private readonly DatabaseConnections _connections;
     private readonly PeerDatabaseOptions _options;
@@ -70,8 +70,8 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         while (await _waiting.Reader.WaitToReadAsync())
         {
-            // Yield so that other peers that the same event woke can join this statement. The cost for a single write
-            // is negligible.
+            // Yield so that other peers that are about to write can join this statement. The added latency for a single
+            // write is negligible.
             await Task.Yield();
             List<PendingWrite> gathered = Gather();
             WriteOutcome[] outcomes = await WriteAsync([.. gathered.Select(p => p.Write)]);
@@ -119,10 +119,11 @@ internal sealed class SharedWriter : IAsyncDisposable
     {
         try
         {
-            // Send nothing to a server that the last health check rejected, not even on the open connection.
-            if (_connections.Refusals is { Count: > 0 } refusals)
+            // Send nothing if the last health check found that PostgreSQL does not meet the requirements, even if a
+            // connection is already open.
+            if (_connections.Rejections is { Count: > 0 } rejections)
             {
-                throw DatabaseConnections.Refused(refusals);
+                throw DatabaseConnections.Rejected(rejections);
             }
 
             await PrepareAsync(writes);
@@ -168,9 +169,9 @@ internal sealed class SharedWriter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fails the writes of an activation whose connection was retired, as a broken connection would. The peer then
-    /// reactivates and records the identity of the database that it reaches now. Otherwise, the next process would treat a
-    /// lossless switchover as data loss.
+    /// Fails the writes of a peer that was activated before the connections were discarded, as a broken connection
+    /// would. The peer then reactivates and records the identity of the database that it now reaches. Without that
+    /// record, the next process would mistake a lossless database switchover for data loss.
     /// </summary>
     private void RequireReactivation(IReadOnlyList<PeerWrite> writes, int generation)
     {
@@ -188,7 +189,7 @@ internal sealed class SharedWriter : IAsyncDisposable
     /// and would otherwise retry the same timed-out write forever.
     /// </summary>
     private TimeSpan TimeoutOf(IReadOnlyList<PeerWrite> writes) => _options.WriteTimeout + DatabaseConnections.TimeFor(
-        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? ReplacedBytesMax : 0)));
+        writes.Sum(write => WriteBatch.BytesOf(write) + (write.ReplaceLog ? MaxReplacedBytes : 0)));
 
     // An ERROR aborts the statement and its implicit transaction. FATAL and PANIC end the session, possibly in the
     // middle of the commit (57P01, 57P02), and 40003 explicitly means that the outcome is unknown.

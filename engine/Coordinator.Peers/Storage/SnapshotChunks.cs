@@ -5,10 +5,12 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes. The writes need no fence,
-/// because chunks are unused until a fenced write references them (rule 8), and each activation writes only under its
-/// own epoch.
+/// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes, called chunks.
 /// </summary>
+/// <remarks>
+/// Chunk writes do not check that the activation still owns the peer. Each activation writes only under its own epoch,
+/// and chunks are unused until a write that does check ownership references them (safety rule 8).
+/// </remarks>
 internal static class SnapshotChunks
 {
     public const string WriteSql =
@@ -23,7 +25,7 @@ internal static class SnapshotChunks
     /// The number of chunks deleted per command. Even full-size chunks on a slow disk are deleted within the command
     /// timeout.
     /// </summary>
-    private const int DeletedAtOnce = 16;
+    private const int DeleteBatchSize = 16;
 
     public static ReadOnlyMemory<byte> Slice(ReadOnlyMemory<byte> data, int chunk)
     {
@@ -46,9 +48,10 @@ internal static class SnapshotChunks
         parameters.With(key.Group).With(key.Peer.Value).With(epoch).With(snapshotId).With(chunk).With(data)
             .With(RowChecksums.Chunk(key, epoch, snapshotId, chunk, data.Span));
 
-    // Chunks of an epoch below the row's epoch can never become current, because a fenced write references only chunks
-    // of its own epoch. Chunks of the row's epoch are obsolete if they precede the pointer, and are still being written
-    // if they follow it. A pointer that moves concurrently can move only to chunks that neither clause matches.
+    // The peer's row points to its current snapshot. Chunks of an earlier epoch can never become current, because a
+    // write references only chunks of its own epoch. Chunks of the current epoch are obsolete if they are older than
+    // the current snapshot, and are still being written if they are newer. A concurrent write can therefore never
+    // switch to chunks that this statement deletes.
     /// <summary>Deletes one batch of a peer's obsolete chunks.</summary>
     /// <returns><see langword="true"/> if more chunks may remain.</returns>
     public static Task<bool> DeleteGarbageAsync(NpgsqlConnection connection, PeerKey key, SnapshotPointer keep)
@@ -63,7 +66,7 @@ internal static class SnapshotChunks
                   AND (c.epoch, c.snapshot_id) <> ($4, $5)
                 """),
             connection);
-        command.Add(DeletedAtOnce).Add(key.Group).Add(key.Peer.Value).Add(keep.Epoch).Add(keep.Id);
+        command.Add(DeleteBatchSize).Add(key.Group).Add(key.Peer.Value).Add(keep.Epoch).Add(keep.Id);
         return DeleteAsync(command);
     }
 
@@ -72,12 +75,12 @@ internal static class SnapshotChunks
     /// removed. Deleting them is safe, because a new row is always inserted together with its first chunks.
     /// </summary>
     /// <returns><see langword="true"/> if more chunks may remain.</returns>
-    public static Task<bool> DeleteOwnerlessAsync(NpgsqlConnection connection)
+    public static Task<bool> DeleteOrphanedAsync(NpgsqlConnection connection)
     {
         var command = new NpgsqlCommand(
             DeleteSql("WHERE NOT EXISTS (SELECT FROM coordinator.peer p WHERE p.group_id = c.group_id AND p.peer_id = c.peer_id)"),
             connection);
-        command.Add(DeletedAtOnce);
+        command.Add(DeleteBatchSize);
         return DeleteAsync(command);
     }
 
@@ -94,7 +97,7 @@ internal static class SnapshotChunks
     private static async Task<bool> DeleteAsync(NpgsqlCommand command)
     {
         await using (command)
-            return await command.ExecuteNonQueryAsync() == DeletedAtOnce;
+            return await command.ExecuteNonQueryAsync() == DeleteBatchSize;
     }
 
     public static async Task<ReadOnlyMemory<byte>> ReadAsync(
@@ -119,7 +122,7 @@ internal static class SnapshotChunks
             byte[] bytes = reader.GetFieldValue<byte[]>(1);
             if (chunk != next || reader.GetInt32(2) != RowChecksums.Chunk(key, pointer.Epoch, pointer.Id, chunk, bytes))
             {
-                throw Damaged(key, pointer, next, chunk == next ? "checksum" : "missing");
+                throw Damaged(key, pointer, next, chunk == next ? "checksum mismatch" : "missing");
             }
 
             if (bytes.Length <= data.Length - read)

@@ -22,8 +22,8 @@ internal static partial class StorageLog
         "Activated peer {Key}: epoch {Epoch}, owner {Owner}, term {Term}, {Entries} entries")]
     public static partial void Activated(ILogger log, PeerKey key, long epoch, string owner, long term, int entries);
 
-    // This is only a warning, because the caller decides how serious it is. A missing row can belong to a peer that has
-    // just left.
+    // Log this as a warning and let the caller decide whether it is an error. For example, a missing row is normal for
+    // a peer that has just left its group.
     [LoggerMessage(2004, LogLevel.Warning, "Peer {Key} was not activated: {Result}")]
     public static partial void NotActivated(ILogger log, PeerKey key, ActivationResult result);
 
@@ -56,11 +56,13 @@ internal static partial class StorageLog
     public static partial void ServerAccepted(ILogger log);
 
     [LoggerMessage(2014, LogLevel.Warning,
-        "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). Writes slow down until the snapshot is released")]
+        "A session, replication slot or standby has held a snapshot in this database for {Age} (threshold {Alarm}). "
+        + "Writes slow down until the snapshot is released")]
     public static partial void OldSnapshot(ILogger log, TimeSpan age, TimeSpan alarm);
 
     [LoggerMessage(2019, LogLevel.Warning,
-        "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. Grant pg_read_all_stats to the role")]
+        "Other roles use this database, and this server's role cannot see the age of their snapshots, so they cannot trigger the old snapshot warning. "
+        + "Grant pg_read_all_stats to the role")]
     public static partial void SnapshotsHidden(ILogger log);
 
     [LoggerMessage(2020, LogLevel.Warning,

@@ -28,7 +28,8 @@ internal sealed partial class RaftCore
                 ForgetLeader();
                 break;
             case MessageType.TimeoutNow:
-                // Skip the pre-vote to save a round trip. The peer is not recovering from a partition.
+                // The leader is transferring leadership to this peer, so the peer is known not to be partitioned. Skip
+                // the pre-vote to save a round trip.
                 Hup(CampaignKind.Transfer);
                 break;
             case MessageType.ReadIndex when !Leader.IsNone:
@@ -50,7 +51,8 @@ internal sealed partial class RaftCore
 
     private void ForgetLeader()
     {
-        // With lease-based reads, the leader relies on this follower not voting during the lease.
+        // With lease-based reads, a follower must not forget its leader. The leader relies on its followers not voting
+        // for another candidate during the lease.
         if (_options.ReadOnlyOption != ReadOnlyOption.LeaseBased)
         {
             Leader = PeerId.None;
@@ -61,18 +63,20 @@ internal sealed partial class RaftCore
     {
         if (append.Index < Log.Committed)
         {
-            // The message is stale. All locally committed entries are also in the leader's log.
-            SendAppendAnswer(append.From, Log.Committed);
+            // The append starts before this peer's commit index, so it is stale. Respond with the commit index, because
+            // the leader's log matches this log up to that index.
+            SendAppendResponse(append.From, Log.Committed);
             return;
         }
 
         if (Log.TryAppend(new LogPosition(append.Index, append.LogTerm), append.Entries, append.Commit))
         {
-            SendAppendAnswer(append.From, append.Index + append.Entries.Count);
+            SendAppendResponse(append.From, append.Index + append.Entries.Count);
             return;
         }
 
-        // The consistency check failed (Raft §5.3). The hint skips whole terms of entries that cannot match.
+        // The consistency check failed (Raft §5.3). Send the leader a hint about where to retry, so that it can skip
+        // whole terms of entries that cannot match.
         LogPosition hint = Log.FindPossibleMatch(Math.Min(append.Index, Log.LastIndex), append.LogTerm);
         _trace?.Invoke($"{Id} rejects entries after {append.LogTerm}/{append.Index} from {append.From}, hint {hint}");
         Send(new Message
@@ -113,10 +117,10 @@ internal sealed partial class RaftCore
     private void HandleSnapshot(Message message)
     {
         bool restored = message.Snapshot is { } snapshot && TryRestore(snapshot);
-        SendAppendAnswer(message.From, restored ? Log.LastIndex : Log.Committed);
+        SendAppendResponse(message.From, restored ? Log.LastIndex : Log.Committed);
     }
 
-    private void SendAppendAnswer(PeerId to, long index) =>
+    private void SendAppendResponse(PeerId to, long index) =>
         Send(new Message { Type = MessageType.AppResp, To = to, From = Id, Term = Term, Index = index });
 
     /// <summary>

@@ -2,7 +2,7 @@ using Coordinator.Raft.Tracker;
 
 namespace Coordinator.Raft.Core;
 
-/// <summary>The leader's handling of responses (Raft §5.3).</summary>
+/// <summary>The part of the Raft core in which a leader handles the messages that it receives (Raft §5.3).</summary>
 internal sealed partial class RaftCore
 {
     private void StepLeader(Message message)
@@ -38,7 +38,7 @@ internal sealed partial class RaftCore
                 HandleAcknowledgement(message, progress);
                 break;
             case MessageType.HeartbeatResp:
-                HandleHeartbeatAnswer(message, progress);
+                HandleHeartbeatResponse(message, progress);
                 break;
             case MessageType.SnapStatus when progress.State == ProgressState.Snapshot:
                 HandleSnapshotStatus(failed: message.Reject, progress);
@@ -57,8 +57,9 @@ internal sealed partial class RaftCore
 
     private void HandleRejection(Message rejection, Progress progress)
     {
-        // The hint skips the entries that the follower knows do not match, and the leader's log can rule out more. No
-        // leader entry at or before the hint can match if its term is higher than the follower's term at the hint.
+        // The follower's hint is the last index at which its log might match. The leader can go back further by
+        // skipping its own entries whose term is higher than the follower's term at that index, because those entries
+        // cannot match.
         long nextProbe = rejection.LogTerm > Term.Zero
             ? Log.FindPossibleMatch(rejection.RejectHint, rejection.LogTerm).Index
             : rejection.RejectHint;
@@ -75,18 +76,18 @@ internal sealed partial class RaftCore
         SendAppend(rejection.From, progress);
     }
 
-    private void HandleAcknowledgement(Message answer, Progress progress)
+    private void HandleAcknowledgement(Message response, Progress progress)
     {
-        bool news = progress.TryUpdate(answer.Index);
-        // A probed follower that confirms its known match index, for example after it was unreachable, resumes
-        // replication.
-        if (!news && !(progress.State == ProgressState.Probe && progress.Match == answer.Index))
+        bool news = progress.TryUpdate(response.Index);
+        // Ignore an acknowledgment that contains nothing new, with one exception. If a follower in the probe state
+        // confirms its known match index, for example after it was unreachable, normal replication resumes.
+        if (!news && !(progress.State == ProgressState.Probe && progress.Match == response.Index))
         {
             return;
         }
 
-        AdvanceState(answer.Index, progress);
-        bool isSelf = answer.From == Id;
+        AdvanceState(response.Index, progress);
+        bool isSelf = response.From == Id;
         if (TryCommit())
         {
             ServeReadsAfterFirstCommit();
@@ -94,18 +95,18 @@ internal sealed partial class RaftCore
         }
         else if (!isSelf && progress.CanBumpCommit(Log.Committed))
         {
-            // A heartbeat would also deliver the commit index, but later.
-            SendAppend(answer.From, progress);
+            // Send the new commit index to the follower now, instead of with the next heartbeat.
+            SendAppend(response.From, progress);
         }
 
-        while (!isSelf && TrySendAppend(answer.From, progress, evenIfEmpty: false))
+        while (!isSelf && TrySendAppend(response.From, progress, evenIfEmpty: false))
         {
-            // The in-flight window may now have room for several messages.
+            // The acknowledgment may have made room for several more in-flight messages, so send as many as possible.
         }
 
-        if (answer.From == LeadTransferee && progress.Match == Log.LastIndex)
+        if (response.From == LeadTransferee && progress.Match == Log.LastIndex)
         {
-            SendTimeoutNow(answer.From);
+            SendTimeoutNow(response.From);
         }
     }
 
@@ -129,19 +130,19 @@ internal sealed partial class RaftCore
         }
     }
 
-    private void HandleHeartbeatAnswer(Message answer, Progress progress)
+    private void HandleHeartbeatResponse(Message response, Progress progress)
     {
         progress.RecentActive = true;
         progress.FlowPaused = false;
         if (progress.Match < Log.LastIndex || progress.State == ProgressState.Probe)
         {
-            SendAppend(answer.From, progress);
+            SendAppend(response.From, progress);
         }
 
-        if (_options.ReadOnlyOption == ReadOnlyOption.Safe && !answer.Context.IsEmpty)
+        if (_options.ReadOnlyOption == ReadOnlyOption.Safe && !response.Context.IsEmpty)
         {
-            _reads.Acknowledge(answer.From, answer.Context.Span);
-            AnswerConfirmedReads();
+            _reads.Acknowledge(response.From, response.Context.Span);
+            CompleteConfirmedReads();
         }
     }
 
@@ -153,7 +154,8 @@ internal sealed partial class RaftCore
         }
 
         progress.BecomeProbe();
-        // After a successful delivery, wait for the acknowledgment. After a failure, retry after the next heartbeat.
+        // Pause replication to this follower. If the snapshot was delivered, replication resumes when the follower
+        // acknowledges it. If the delivery failed, replication resumes after the next heartbeat.
         progress.FlowPaused = true;
     }
 }

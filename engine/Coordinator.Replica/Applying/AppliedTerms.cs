@@ -3,20 +3,20 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Records the terms of the applied entries by the index at which each term began. Every reported term is that of a
-/// committed entry, and the oldest terms are eventually forgotten.
+/// Remembers the Raft term of recently applied entries, by storing the first index of each term. The oldest terms are
+/// eventually discarded.
 /// </summary>
 /// <remarks>
-/// The log cannot provide this information. The state outlives activations, and a later activation's log can contain an
-/// obsolete entry at an index that was applied long ago.
+/// The log cannot provide this information. The replicated state outlives activations, and the log that a later
+/// activation loads can contain an obsolete entry at an index that was applied long ago.
 /// </remarks>
 internal sealed class AppliedTerms
 {
-    private const int RunsMax = 256;
+    private const int MaxRuns = 256;
 
     private readonly List<(long From, Term Term)> _runs = [];
 
-    /// <summary>Restarts the record from the index and term of a snapshot.</summary>
+    /// <summary>Discards all recorded terms and starts again from the index and term of a snapshot.</summary>
     public void Reset(long index, Term term)
     {
         _runs.Clear();
@@ -27,8 +27,8 @@ internal sealed class AppliedTerms
     {
         if (_runs[^1].Term == term)
             return;
-        if (_runs.Count == RunsMax)
-            _runs.RemoveRange(0, RunsMax / 2);
+        if (_runs.Count == MaxRuns)
+            _runs.RemoveRange(0, MaxRuns / 2);
         _runs.Add((index, term));
     }
 

@@ -17,22 +17,25 @@ public sealed class InstanceTable
     /// <summary>The maximum number of tracked instances. Additional instances are not listed.</summary>
     public const int InstancesMax = 100_000;
 
-    private const int NextMsMin = 5_000;
-    private const int NextMsMax = 15_000;
-    private const int SummariesMax = 1_000;
-    private const int NamesMax = 10;
+    private const int MinNextMs = 5_000;
+    private const int MaxNextMs = 15_000;
+    private const int MaxSummaries = 1_000;
+    private const int MaxNames = 10;
 
-    /// <summary>The allowance for a report that is still in transit.</summary>
+    /// <summary>
+    /// The extra time that is added to an instance's report deadline to allow for network delay, in milliseconds.
+    /// </summary>
     private const int LateMs = 2_000;
 
     /// <summary>
-    /// The grace period that lets live instances report after this silo was paused, before they are considered dead.
+    /// The time for which an instance is kept after its report was first found to be overdue, in milliseconds. If this
+    /// silo was paused, live instances can report during this time and are not considered dead.
     /// </summary>
     private const int MissedMs = 1_500;
 
     private const int SweepMs = 500;
     private const int FailureKeptMs = 60_000;
-    private const int FailureToldMs = 2_000;
+    private const int FailureReportedMs = 2_000;
 
     private readonly Dictionary<string, Instance> _instances = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Failure> _failed = new(StringComparer.Ordinal);
@@ -40,7 +43,7 @@ public sealed class InstanceTable
     private long _sinceMs;
     private long _sweptMs;
 
-    /// <summary>Records an instance's report and returns the response.</summary>
+    /// <summary>Records the status report of an application instance and returns the response to send to it.</summary>
     /// <param name="term">The current term of the local leader.</param>
     /// <param name="nowMs">The current time of a monotonic clock.</param>
     public InstanceReports Take(ReportInstance report, long term, long nowMs)
@@ -52,8 +55,8 @@ public sealed class InstanceTable
         if (report.Ended)
             _instances.Remove(report.Instance);
         else if (_instances.Count < InstancesMax || _instances.ContainsKey(report.Instance))
-            _instances[report.Instance] = new Instance(report, nowMs + (2L * Math.Clamp(report.NextMs, 0, NextMsMax)) + LateMs);
-        return Answer(nowMs);
+            _instances[report.Instance] = new Instance(report, nowMs + (2L * Math.Clamp(report.NextMs, 0, MaxNextMs)) + LateMs);
+        return Response(nowMs);
     }
 
     /// <summary>Returns summaries of the instances whose settings overlap a prefix.</summary>
@@ -63,20 +66,20 @@ public sealed class InstanceTable
     {
         ArgumentNullException.ThrowIfNull(find);
         Begin(term, nowMs);
-        InstanceReports answer = Answer(nowMs);
-        int names = find.NamesMax > 0 ? find.NamesMax : NamesMax;
-        answer.Summaries.AddRange(_instances.Values.Select(instance => instance.Report)
+        InstanceReports response = Response(nowMs);
+        int names = find.NamesMax > 0 ? find.NamesMax : MaxNames;
+        response.Summaries.AddRange(_instances.Values.Select(instance => instance.Report)
             .Where(report => report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal) || find.Prefix.StartsWith(report.Prefix, StringComparison.Ordinal))
             .GroupBy(report => SummaryOf(report, find.Check))
             .OrderBy(same => same.Key.Prefix, StringComparer.Ordinal).ThenByDescending(same => same.Key.Revision).ThenByDescending(same => same.Count())
-            .Take(SummariesMax)
+            .Take(MaxSummaries)
             .Select(same =>
             {
                 same.Key.Count = same.Count();
                 same.Key.Names.AddRange(same.Select(report => report.Name).Order(StringComparer.Ordinal).Take(names));
                 return same.Key;
             }));
-        return answer;
+        return response;
     }
 
     private static InstanceSummary SummaryOf(ReportInstance report, string check) => new()
@@ -119,20 +122,21 @@ public sealed class InstanceTable
     private void Fail(ReportInstance report, InstanceRelease release, string problem, long nowMs) => _failed.TryAdd(
         release.Id, new Failure(new FailedRelease { Id = release.Id, Key = release.Key, Reason = $"{report.Name}: {problem}" }, nowMs));
 
-    private InstanceReports Answer(long nowMs)
+    private InstanceReports Response(long nowMs)
     {
-        InstanceReports answer = new()
+        InstanceReports response = new()
         {
-            // With many instances, this interval results in about 400 reports per second in total.
-            NextMs = Math.Clamp(_instances.Count * 5 / 2, NextMsMin, NextMsMax),
+            // The report interval grows with the number of instances, so that all instances together send about 400
+            // reports per second.
+            NextMs = Math.Clamp(_instances.Count * 5 / 2, MinNextMs, MaxNextMs),
             GatheredMs = nowMs - _sinceMs,
         };
-        foreach (Failure failure in _failed.Values.Where(failure => failure.ToldMs is not { } told || nowMs - told >= FailureToldMs))
+        foreach (Failure failure in _failed.Values.Where(failure => failure.ReportedMs is not { } reported || nowMs - reported >= FailureReportedMs))
         {
-            failure.ToldMs = nowMs;
-            answer.Failed.Add(failure.Release);
+            failure.ReportedMs = nowMs;
+            response.Failed.Add(failure.Release);
         }
-        return answer;
+        return response;
     }
 
     private sealed class Instance(ReportInstance report, long dueMs)
@@ -151,7 +155,10 @@ public sealed class InstanceTable
 
         public long AtMs => atMs;
 
-        /// <summary>The time at which the failure was last reported to a silo, which then drops the rollout.</summary>
-        public long? ToldMs { get; set; }
+        /// <summary>
+        /// The time at which this failure was last returned to a silo. The silo that receives the failure cancels the
+        /// failed rollout.
+        /// </summary>
+        public long? ReportedMs { get; set; }
     }
 }

@@ -6,8 +6,8 @@ namespace Coordinator.Replica;
 /// Transfers leadership to another voter, either on an operator's request or because the local storage cannot keep up.
 /// </summary>
 /// <remarks>
-/// Nothing is proposed during a transfer, and the leader waits up to an election timeout for the successor. Operator
-/// requests block writes for at most half of the time, no matter how often they are repeated.
+/// A transfer blocks new proposals for up to one election timeout. Operator requests are therefore rate-limited, so
+/// that repeated requests block writes for at most half of the time.
 /// </remarks>
 internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall stall)
 {
@@ -24,7 +24,7 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
         if (raft.IsLeader && to != replica.Key.Peer)
         {
             bool hasJustTried = _followed.Term == raft.Term && replica.NowUs - _followed.AtUs < 2 * replica.Options.ElectionTimeoutUs;
-            if (hasJustTried || !HasNearlyAll(to))
+            if (hasJustTried || !IsNearlyCaughtUp(to))
                 return;
             _followed = (raft.Term, replica.NowUs);
         }
@@ -57,7 +57,7 @@ internal sealed class LeadershipTransfer(ReplicaContext replica, StorageStall st
         ToFurthest();
     }
 
-    private bool HasNearlyAll(PeerId peer)
+    private bool IsNearlyCaughtUp(PeerId peer)
     {
         RawNode raft = replica.Raft;
         long index = raft.GetStatus().Progress.FirstOrDefault(progress => progress.Peer == peer).Match + 1;

@@ -6,15 +6,18 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Collects the commands and keep-alives of a turn and proposes them when the turn ends. Pending keep-alives are always
-/// proposed before any timestamp that could expire their sessions (rule 11).
+/// Collects the commands and keep-alives of one replica turn and proposes them to Raft when the turn ends. Pending
+/// keep-alives are always proposed before any entry whose timestamp could expire their sessions (safety rule 11).
 /// </summary>
 internal sealed class Proposer(
-    ReplicaContext replica, LogTime time, CommandAnswers answers, CommandChecks checks, LeadershipTransfer transfer,
+    ReplicaContext replica, LogTime time, CommandResponses responses, CommandChecks checks, LeadershipTransfer transfer,
     PeerChangeRequests peerChanges, FeatureLevelRaises raises)
 {
-    /// <summary>With the longest names, an entry with this many renewals is about half a megabyte.</summary>
-    private const int SharedRenewalsMax = 1_000;
+    /// <summary>
+    /// The maximum number of lease renewals in one log entry. With the longest possible lease names, such an entry is
+    /// about half a megabyte.
+    /// </summary>
+    private const int MaxSharedRenewals = 1_000;
 
     private readonly List<CommandTicket> _commands = [];
     private readonly List<KeepAliveTicket> _keepAlives = [];
@@ -27,9 +30,9 @@ internal sealed class Proposer(
     public void Add(CommandTicket ticket)
     {
         JobTimes.Set(ticket, replica.UnixMs);
-        if (replica.IsLeader && checks.RefusalOf(ticket.Command) is { } refusal)
+        if (replica.IsLeader && checks.RejectionOf(ticket.Command) is { } rejection)
         {
-            answers.Complete(ticket, new CommandResult { Error = refusal.Code }, refusal.Message);
+            responses.Complete(ticket, new CommandResult { Error = rejection.Code }, rejection.Message);
             return;
         }
         ticket.DeadlineUs = replica.NowUs + replica.Options.CommandTimeoutUs;
@@ -43,10 +46,11 @@ internal sealed class Proposer(
 
     public void Add(KeepAliveTicket ticket)
     {
-        // The batched entry carries no identities, so session ownership must be checked here.
+        // Keep-alives are combined into one log entry that carries no caller identities. Therefore, check here that the
+        // caller owns the session.
         if (replica.IsLeader && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
         {
-            answers.Refuse(ticket, ErrorCode.PermissionDenied);
+            responses.Reject(ticket, ErrorCode.PermissionDenied);
             return;
         }
         if (_keepAlives.Count == 0)
@@ -55,13 +59,13 @@ internal sealed class Proposer(
     }
 
     /// <summary>Resets the proposer when this replica becomes the leader.</summary>
-    public void BeginAnew() => _proposedStampUs = 0;
+    public void Restart() => _proposedStampUs = 0;
 
     public void Propose()
     {
         if (!replica.IsLeader)
         {
-            Refuse();
+            Reject();
             return;
         }
         if (replica.State.FeatureLevel >= FeatureLevels.TimesOfDay)
@@ -78,23 +82,25 @@ internal sealed class Proposer(
     /// Rejects all collected requests, because this replica is not the leader or is out of service. None of them was
     /// proposed.
     /// </summary>
-    public void Refuse()
+    public void Reject()
     {
-        ErrorCode code = Refusals.CodeOf(replica.Service);
+        ErrorCode code = Rejections.CodeOf(replica.Service);
         foreach (CommandTicket ticket in _commands)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _commands.Clear();
-        peerChanges.Refuse(code);
-        raises.Refuse(code);
+        peerChanges.Reject(code);
+        raises.Reject(code);
         foreach (KeepAliveTicket ticket in _keepAlives)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _keepAlives.Clear();
     }
 
     private void ProposeCommandsAndTime()
     {
         bool endsSomething = replica.State.NextDueUs <= time.StampUs;
-        // An entry that expires the due item may already be in flight, but the next timestamp could expire more.
+        // An expiration is due, such as that of a session or lease. Propose a new timestamp for it only if no entry in
+        // flight has one that is late enough. Even then, keep-alives must precede any commands, whose timestamps could
+        // expire more sessions.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
         bool hurries = due || (endsSomething && _commands.Count > 0);
         CommandTicket[] shared = TakeSharedRenewals();
@@ -113,24 +119,30 @@ internal sealed class Proposer(
     }
 
     /// <summary>
-    /// Removes and returns the renewals that only extend their leases, because these can share one entry.
+    /// Removes the lease renewals that do nothing but extend a lease from the pending commands, and returns them. These
+    /// renewals can be combined into one log entry.
     /// </summary>
     private CommandTicket[] TakeSharedRenewals()
     {
         if (_commands.Count < replica.Options.SharedRenewalsMin || replica.State.FeatureLevel < FeatureLevels.LeasesKeptAlive)
             return [];
-        // Take only leading renewals, because a renewal must not overtake an earlier release or policy change.
-        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(SharedRenewalsMax)];
+        // Take only the renewals at the front of the list, because a renewal must not overtake an earlier release or
+        // access policy change.
+        CommandTicket[] shared = [.. _commands.TakeWhile(ticket => replica.State.OnlyExtends(ticket.Command)).Take(MaxSharedRenewals)];
         if (shared.Length < replica.Options.SharedRenewalsMin)
             return [];
         _commands.RemoveRange(0, shared.Length);
         return shared;
     }
 
+    /// <summary>
+    /// Proposes one log entry that contains the pending session keep-alives and the given lease renewals.
+    /// </summary>
     /// <param name="renewed">
-    /// The leases that the timestamps of their own renewal entries could otherwise expire.
+    /// Renewals that also get their own entries. They are included here so that the timestamps of those entries do not
+    /// expire the leases first.
     /// </param>
-    /// <param name="shared">The renewals that this entry completes.</param>
+    /// <param name="shared">Renewals that get no entry of their own and are completed by this entry.</param>
     private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
     {
         var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
@@ -143,9 +155,9 @@ internal sealed class Proposer(
         _keepAlives.Clear();
         ProposalResult result = replica.Raft.Propose([new Proposal(batch.Payload, Stamp: 0)], Reserve);
         if (result == ProposalResult.Appended)
-            answers.Appended(batch, replica.Raft.LastIndex);
+            responses.Appended(batch, replica.Raft.LastIndex);
         else
-            answers.Refuse(batch, Refusals.CodeOf(result));
+            responses.Reject(batch, Rejections.CodeOf(result));
     }
 
     private void ProposeCommands()
@@ -156,14 +168,14 @@ internal sealed class Proposer(
         ProposalResult result = tooSlow ? ProposalResult.UncommittedLimit : ProposeCommands(reserve: 0);
         if (result == ProposalResult.UncommittedLimit)
         {
-            RefuseWhatDoesNotFit(tooSlow ? 0 : replica.Raft.UncommittedRoom);
+            RejectWhatDoesNotFit(tooSlow ? 0 : replica.Raft.UncommittedRoom);
             if (_commands.Count > 0)
                 result = ProposeCommands(Reserve);
         }
         if (result != ProposalResult.Appended)
         {
             foreach (CommandTicket ticket in _commands)
-                answers.Refuse(ticket, Refusals.CodeOf(result));
+                responses.Reject(ticket, Rejections.CodeOf(result));
         }
         _commands.Clear();
     }
@@ -181,50 +193,50 @@ internal sealed class Proposer(
             return result;
         long first = replica.Raft.LastIndex - count + 1;
         for (int i = 0; i < count; i++)
-            answers.Appended(_commands[i], first + i);
+            responses.Appended(_commands[i], first + i);
         _proposedStampUs = time.StampUs;
         return result;
     }
 
     /// <summary>
     /// The number of uncommitted bytes beyond <see cref="ReplicaOptions.UncommittedBytesMax"/> that keep-alives and
-    /// <see cref="MustGetThrough"/> commands can use.
+    /// <see cref="HasOverloadPriority"/> commands can use.
     /// </summary>
     private long Reserve => replica.Options.UncommittedBytesMax / 4;
 
-    private void RefuseWhatDoesNotFit(long room) => _commands.RemoveAll(ticket =>
+    private void RejectWhatDoesNotFit(long room) => _commands.RemoveAll(ticket =>
     {
-        if (MustGetThrough(ticket.Command))
+        if (HasOverloadPriority(ticket.Command))
             return false;
         bool fits = ticket.Payload.Length <= room;
         if (fits)
             room -= ticket.Payload.Length;
         else
-            answers.Refuse(ticket, ErrorCode.Overloaded);
+            responses.Reject(ticket, ErrorCode.Overloaded);
         return !fits;
     });
 
     /// <summary>
-    /// Returns whether a command has priority under overload. Such a command either releases something that others wait
-    /// for, or renews something that its caller would otherwise lose.
+    /// Returns whether a command has priority when the leader is overloaded. Such a command either releases a resource
+    /// that other callers may be waiting for, or renews a lease that its caller would otherwise lose.
     /// </summary>
-    private static bool MustGetThrough(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
+    private static bool HasOverloadPriority(Command command) => command.OperationCase is Command.OperationOneofCase.ReleaseLock
         or Command.OperationOneofCase.DowngradeLock or Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession
         or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
         or Command.OperationOneofCase.RenewLease;
 
-    /// <summary>Returns whether the leader's starting time still has to be written to the log.</summary>
+    /// <summary>Returns whether this new leader still has to write its initial log time to the log.</summary>
     /// <remarks>
-    /// The leader continued from a clock reading that only the peers who heard the previous leader know. Unless the log
-    /// records it, that time is lost if a freshly restarted peer leads next. If that happened repeatedly, nothing would
-    /// ever expire.
+    /// The leader started its clock from a reading that exists only in the memory of the peers that heard the previous
+    /// leader. Unless the log records that time, it is lost if a freshly restarted peer becomes the next leader. If
+    /// that happened repeatedly, log time would not advance and nothing would ever expire.
     /// </remarks>
     private bool IsStartUnwritten() =>
         _proposedStampUs == 0 && replica.State.NextDueUs != long.MaxValue && time.StampUs > replica.State.LogTimeUs;
 
     /// <summary>
-    /// Proposes an entry that only advances log time, because something is due and no other entry carries the time
-    /// (rule 12).
+    /// Proposes an entry that only advances log time. This is needed when an expiration is due and no other command
+    /// carries a timestamp (safety rule 12).
     /// </summary>
     private void ProposeAdvanceTime()
     {

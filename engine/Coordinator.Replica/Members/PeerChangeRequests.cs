@@ -9,7 +9,7 @@ namespace Coordinator.Replica;
 /// This type checks what only the leader knows, which is whether peers respond and how far they have caught up. Whether
 /// a change is valid for the membership is decided when it is applied.
 /// </remarks>
-internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandAnswers answers)
+internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandResponses responses)
 {
     private readonly List<CommandTicket> _tickets = [];
 
@@ -23,40 +23,41 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             return;
         foreach (CommandTicket ticket in _tickets)
         {
-            if (RefusalOf(ticket.Command.ChangePeers) is { } code)
+            if (RejectionOf(ticket.Command.ChangePeers) is { } code)
             {
-                answers.Complete(ticket, new CommandResult { Error = code }, ErrorText.Of(code));
+                responses.Complete(ticket, new CommandResult { Error = code }, ErrorText.Of(code));
                 continue;
             }
-            answers.Proposed(ticket, replica.Raft.ProposeConfChange(PeerChanges.ToConfChange(ticket.Command.ChangePeers, ticket.Payload)));
+            responses.Proposed(ticket, replica.Raft.ProposeConfChange(PeerChanges.ToConfChange(ticket.Command.ChangePeers, ticket.Payload)));
         }
         _tickets.Clear();
     }
 
-    public void Refuse(ErrorCode code)
+    public void Reject(ErrorCode code)
     {
         foreach (CommandTicket ticket in _tickets)
-            answers.Refuse(ticket, code);
+            responses.Reject(ticket, code);
         _tickets.Clear();
     }
 
-    private ErrorCode? RefusalOf(ChangePeers change)
+    private ErrorCode? RejectionOf(ChangePeers change)
     {
         foreach (PeerChange one in change.Changes)
         {
             if (one.ChangeCase == PeerChange.ChangeOneofCase.Promote && !HasCaughtUp(new PeerId(one.Promote)))
                 return ErrorCode.PeerNotCaughtUp;
         }
-        // A voter that is added with empty storage cannot respond yet, so the other voters must form a majority.
-        return VotersAfter(change) is not { } voters || AreMost(voters, peers.AnswersNow) ? null : ErrorCode.QuorumAtRisk;
+        // Reject the change unless a majority of the resulting voters is responding now. A newly added voter has empty
+        // storage and cannot respond yet, so it does not count.
+        return VotersAfter(change) is not { } voters || IsMajority(voters, peers.RespondsNow) ? null : ErrorCode.QuorumAtRisk;
     }
 
     /// <summary>
-    /// Returns whether the change must wait, because a new leader cannot yet distinguish a slow voter from a dead one.
-    /// This lasts for at most an election timeout.
+    /// Returns whether a membership change must wait because its quorum depends on voters that this newly elected
+    /// leader has not heard from yet. The wait lasts for at most an election timeout.
     /// </summary>
     private bool NeedsUnheardVoters(CommandTicket ticket) =>
-        VotersAfter(ticket.Command.ChangePeers) is { } voters && AreMost(voters, peers.AnswersNow) && !AreMost(voters, peers.IsKnownToAnswer);
+        VotersAfter(ticket.Command.ChangePeers) is { } voters && IsMajority(voters, peers.RespondsNow) && !IsMajority(voters, peers.IsKnownToRespond);
 
     /// <summary>
     /// Returns the voters after a change, or <see langword="null"/> if they do not change and the quorum is therefore
@@ -78,5 +79,5 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
         return true;
     }
 
-    private static bool AreMost(IReadOnlyList<PeerId> voters, Func<PeerId, bool> counts) => voters.Count(counts) > voters.Count / 2;
+    private static bool IsMajority(IReadOnlyList<PeerId> voters, Func<PeerId, bool> counts) => voters.Count(counts) > voters.Count / 2;
 }

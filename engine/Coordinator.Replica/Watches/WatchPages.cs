@@ -4,30 +4,32 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Builds the next page of a watch from a state, without the log position. A result of <see langword="null"/> means
-/// that there is nothing to report.
+/// Builds the next response of a watch (a <see cref="WatchPage"/>) from the replicated state. The caller adds the log
+/// position. A result of <see langword="null"/> means that there is nothing to report.
 /// </summary>
 internal static class WatchPages
 {
-    /// <summary>Builds the next page.</summary>
+    /// <summary>
+    /// Builds the next batch of events for a watch, or returns <see langword="null"/> if there is nothing to report.
+    /// </summary>
     /// <param name="nowUs">The current log time.</param>
-    public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int bytesMax, long nowUs)
+    public static WatchPage? Next(CoordinationState state, WatchTicket ticket, int maxBytes, long nowUs)
     {
         Watch watch = ticket.Watch;
         return watch.WatchCase switch
         {
-            Watch.WatchOneofCase.Config => Events(state, watch.Config, ticket.NextRevision, ticket.Changes, bytesMax),
+            Watch.WatchOneofCase.Config => Events(state, watch.Config, ticket.NextRevision, ticket.Changes, maxBytes),
             Watch.WatchOneofCase.Election => Leader(state, watch.Election),
             Watch.WatchOneofCase.Session => Notices(state, watch.Session),
-            Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, bytesMax),
-            Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), bytesMax),
+            Watch.WatchOneofCase.Audit => Records(state, watch.Audit.FromNumber, maxBytes),
+            Watch.WatchOneofCase.Jobs => JobQueries.Changes(state, watch.Jobs, Math.Max(nowUs, state.LogTimeUs), maxBytes),
             _ => throw new InvalidOperationException($"The unknown watch {watch.WatchCase} passed validation."),
         };
     }
 
     /// <summary>
-    /// Builds a progress mark, which states that everything up to the current revision, index or audit record has been
-    /// reported.
+    /// Builds a progress notification. It contains no events, and states that everything up to the current revision,
+    /// log index or audit record has been reported.
     /// </summary>
     public static WatchPage Progress(CoordinationState state, WatchTicket ticket) => new()
     {
@@ -37,13 +39,13 @@ internal static class WatchPages
     };
 
     private static WatchPage? Events(
-        CoordinationState state, WatchConfig watch, long fromRevision, IReadOnlyList<ConfigChange>? noted, int bytesMax)
+        CoordinationState state, WatchConfig watch, long fromRevision, IReadOnlyList<ConfigChange>? noted, int maxBytes)
     {
         if (fromRevision == 0)
             return new WatchPage { NextRevision = state.Revision + 1 };
         ConfigEventPage read = noted is null
-            ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, bytesMax, watch.WithPrevious)
-            : ConfigEventPage.Of(state.Config, noted, fromRevision, bytesMax, watch.WithPrevious);
+            ? state.ReadEvents(watch.Key, watch.IsPrefix, fromRevision, maxBytes, watch.WithPrevious)
+            : ConfigEventPage.Of(state.Config, noted, fromRevision, maxBytes, watch.WithPrevious);
         if (read.Error != ErrorCode.Ok)
         {
             return new WatchPage
@@ -54,7 +56,8 @@ internal static class WatchPages
                 CompactedRevision = read.Error == ErrorCode.Compacted ? state.Config.History.CompactedRevision : 0,
             };
         }
-        // Return an empty page only if the read stopped at its scan limit. The watcher then continues from there.
+        // If there are no events, respond only if the read stopped at its scan limit before reaching the current
+        // revision. The empty batch then lets the watcher continue from that point.
         if (read.Revisions.Count == 0 && read.NextRevision > state.Revision)
             return null;
         var page = new WatchPage { NextRevision = read.NextRevision };
@@ -74,9 +77,9 @@ internal static class WatchPages
         Previous = change.Previous is { } previous ? ConfigQueries.Describe(change.Key, previous, keysOnly: false) : null,
     };
 
-    /// <summary>Builds a page of audit records.</summary>
+    /// <summary>Builds the next batch of records for a watch on the audit log.</summary>
     /// <param name="from">The first record number, or 0 for the oldest retained record.</param>
-    private static WatchPage? Records(CoordinationState state, long from, int bytesMax)
+    private static WatchPage? Records(CoordinationState state, long from, int maxBytes)
     {
         AuditLog log = state.Audit;
         if (from > log.NextNumber)
@@ -92,7 +95,8 @@ internal static class WatchPages
             return new WatchPage
             {
                 Error = ErrorCode.Compacted,
-                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer retained. Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
+                Message = $"The audit records {from} to {log.FirstNumber - 1} are no longer retained. "
+                    + $"Continue after record {log.FirstNumber - 1}, and increase auditKept in the access policy.",
             };
         }
         if (from == log.NextNumber)
@@ -103,7 +107,7 @@ internal static class WatchPages
         {
             AuditRecord record = AuditLog.Describe(entry, state.LogTimeUs);
             bytes += record.CalculateSize();
-            if (bytes > bytesMax && page.Audit.Count > 0)
+            if (bytes > maxBytes && page.Audit.Count > 0)
                 break;
             page.Audit.Add(record);
             page.NextAuditNumber = entry.Number + 1;

@@ -3,15 +3,16 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Access;
 
 /// <summary>
-/// Throttles token lookups from one address. A few per second run immediately. The rest run sequentially instead of
-/// being rejected, because another caller at the address may have a valid token. This type is thread-safe.
+/// Throttles access token lookups from one IP address. Up to <see cref="MaxPerSecond"/> lookups per second run
+/// immediately. Further lookups are queued and run one at a time instead of being rejected, because another caller at
+/// the same address may have a valid token. This type is thread-safe.
 /// </summary>
 internal sealed class TokenSender(TimeProvider time)
 {
-    public const int PerSecondMax = 20;
+    public const int MaxPerSecond = 20;
 
     /// <summary>The maximum number of queued lookups. Further lookups are rejected.</summary>
-    public const int LineMax = 100;
+    public const int MaxLine = 100;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
@@ -22,7 +23,8 @@ internal sealed class TokenSender(TimeProvider time)
     private Task _last = Task.CompletedTask;
 
     /// <summary>
-    /// Counts a token before its lookup, because many can arrive before the first is known to be invalid.
+    /// Counts a token lookup against the per-second limit. Lookups are counted before they run, because many invalid
+    /// tokens can arrive before the first lookup completes.
     /// </summary>
     /// <returns>False if the limit for the current second has been reached.</returns>
     public bool TryCount()
@@ -31,14 +33,17 @@ internal sealed class TokenSender(TimeProvider time)
         {
             if (time.GetElapsedTime(_since) >= Second)
                 (_since, _count) = (time.GetTimestamp(), 0);
-            if (_count == PerSecondMax)
+            if (_count == MaxPerSecond)
                 return false;
             _count++;
             return true;
         }
     }
 
-    /// <summary>Undoes the count for a token that turned out to be valid.</summary>
+    /// <summary>
+    /// Reverses <see cref="TryCount"/> for a token that turned out to be valid, so that valid tokens do not count
+    /// against the limit.
+    /// </summary>
     public void TakeBack()
     {
         lock (_lock)
@@ -46,16 +51,16 @@ internal sealed class TokenSender(TimeProvider time)
     }
 
     /// <summary>Runs the lookup after all previously queued lookups have completed.</summary>
-    public async Task<QueryAnswer> AskInTurnAsync(Func<Task<QueryAnswer>> ask)
+    public async Task<QueryAnswer> EnqueueLookupAsync(Func<Task<QueryAnswer>> ask)
     {
-        TaskCompletionSource answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        TaskCompletionSource responded = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task before;
         lock (_lock)
         {
-            if (_inLine == LineMax)
+            if (_inLine == MaxLine)
                 return new QueryAnswer { Error = ErrorCode.Overloaded };
             _inLine++;
-            (before, _last) = (_last, answered.Task);
+            (before, _last) = (_last, responded.Task);
         }
         try
         {
@@ -66,7 +71,7 @@ internal sealed class TokenSender(TimeProvider time)
         {
             lock (_lock)
                 _inLine--;
-            answered.SetResult();
+            responded.SetResult();
         }
     }
 }

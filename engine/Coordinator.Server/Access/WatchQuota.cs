@@ -8,16 +8,19 @@ namespace Coordinator.Server.Access;
 /// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.
 /// </summary>
 /// <remarks>
-/// Each successful entry must be matched by exactly one call to <see cref="Leave"/>. The watches that a client needs
-/// for its session and jobs are not counted. Neither is the rollout watch, which every application opens alongside its
-/// settings watch. This type is thread-safe.
+/// Each successful call to <see cref="EnterAsync"/> must be matched by exactly one call to <see cref="Leave"/>. The
+/// watches that a client needs for its session and jobs are not counted. The watch on settings rollouts, which every
+/// application opens alongside its settings watch, is not counted either. This type is thread-safe.
 /// </remarks>
 internal sealed class WatchQuota(TimeProvider? time = null)
 {
-    /// <summary>How long a limit is cached. The previous limit can apply for this long after a policy change.</summary>
+    /// <summary>
+    /// How long an identity's watch limit is cached. The previous limit can apply for this long after the access policy
+    /// changes.
+    /// </summary>
     public static readonly TimeSpan KnownFor = TimeSpan.FromSeconds(3);
 
-    private const int KnownMax = 10_000;
+    private const int MaxKnown = 10_000;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ConcurrentDictionary<string, (long? Limit, long At)> _limits = new(StringComparer.Ordinal);
@@ -31,10 +34,11 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     public static bool IsCounted(Watch watch) => watch.WatchCase is not (Watch.WatchOneofCase.Session or Watch.WatchOneofCase.Jobs)
         && !(watch.Config is { } config && ReleaseNames.IsRelease(config.Key));
 
-    /// <summary>Counts a new watch against the caller's quota.</summary>
-    /// <returns>
-    /// The exceeded quota, or null if the watch is allowed. In that case, call <see cref="Leave"/> exactly once.
-    /// </returns>
+    /// <summary>
+    /// Counts a new watch against the caller's quota. If the watch is allowed, call <see cref="Leave"/> exactly once
+    /// when it ends.
+    /// </summary>
+    /// <returns>The exceeded quota, or null if the watch is allowed.</returns>
     public async Task<ExceededQuota?> EnterAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {
         long? limit = who.Operator ? null : await FindLimitAsync(group, who, abandoned);
@@ -51,8 +55,8 @@ internal sealed class WatchQuota(TimeProvider? time = null)
     }
 
     /// <summary>
-    /// Reads the limit from a local replica, without a quorum. If the read fails, the last known limit applies, or no
-    /// limit if none is known.
+    /// Reads the identity's watch limit from a local replica, without a quorum. If the read fails, the last known limit
+    /// applies. If no limit is known, watches are not limited.
     /// </summary>
     private async Task<long?> FindLimitAsync(GroupGateway group, Identity who, CancellationToken abandoned)
     {
@@ -60,14 +64,14 @@ internal sealed class WatchQuota(TimeProvider? time = null)
         bool isKnown = _limits.TryGetValue(key, out (long? Limit, long At) known);
         if (isKnown && _time.GetElapsedTime(known.At) < KnownFor)
             return known.Limit;
-        QueryAnswer answer = await group.QueryAsync(
+        QueryAnswer response = await group.QueryAsync(
             new Query { Serializable = true, Identity = who, ListQuotas = new ListQuotas { Own = true } }, abandoned);
-        if (answer.Error != ErrorCode.Ok)
+        if (response.Error != ErrorCode.Ok)
             return known.Limit;
-        QuotaAmount? watches = answer.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
+        QuotaAmount? watches = response.Quotas.Where(use => !use.HasPrefix).SelectMany(use => use.Amounts)
             .FirstOrDefault(amount => amount is { Kind: QuotaKind.Watches, HasLimit: true });
-        long? limit = answer.QuotasEnforced ? watches?.Limit : null;
-        if (_limits.Count >= KnownMax)
+        long? limit = response.QuotasEnforced ? watches?.Limit : null;
+        if (_limits.Count >= MaxKnown)
             _limits.Clear();
         _limits[key] = (limit, _time.GetTimestamp());
         return limit;

@@ -14,16 +14,17 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>The host that currently serves the application.</summary>
-/// <param name="Founded">Completes with the cluster id when it is known.</param>
+/// <param name="Bootstrapped">Completes with the cluster id when it is known.</param>
 /// <param name="Ending">Canceled before the host stops.</param>
-internal sealed record RunningHost(SiloHost Host, Task<Guid> Founded, CancellationToken Ending);
+internal sealed record RunningHost(SiloHost Host, Task<Guid> Bootstrapped, CancellationToken Ending);
 
 /// <summary>
-/// Runs an instance's silo in the cluster's current connection mode: directly with Orleans, or through the database.
-/// When one instance changes the mode, all instances follow.
+/// Runs an application instance's silo in the cluster's current connection mode. The instances either connect directly
+/// with Orleans or exchange messages through the database. When one instance changes the mode, all instances switch to
+/// it.
 /// </summary>
 /// <param name="isForDevelopment">
-/// Whether to trust the database as it is, because developers drop and recreate their databases.
+/// Whether to skip the check for a rolled-back database, because developers often drop and recreate their databases.
 /// </param>
 /// <param name="serve">Makes a host available to the application until the host fails or must stop.</param>
 internal sealed class InstanceRun(
@@ -34,7 +35,8 @@ internal sealed class InstanceRun(
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Differs from Orleans' default port, which the application's own Orleans silo may need when it starts later.
+    /// The port at which the search for a free silo port begins. It differs from Orleans' default port, which the
+    /// application's own Orleans silo may need when it starts later.
     /// </summary>
     private const int FirstPort = 17_400;
 
@@ -55,18 +57,18 @@ internal sealed class InstanceRun(
         using DataFolder held = folder;
         await using InstanceKeys keys = await OpenKeysAsync(database);
         await using NpgsqlDataSource tables = OrleansTables.Source(database.ConnectionString, database.DataSource);
-        using QuietLoggers quiet = new(loggers, tellsOfTrust: !isForDevelopment);
+        using QuietLoggers quiet = new(loggers, logsTrustReminder: !isForDevelopment);
         ServerOptions silo = ServerOptionsFor(folder, shared);
         Task direct = Task.CompletedTask;
         try
         {
-            Keeper? keeper = await FindKeeperAsync(tables);
-            if (keeper is null)
+            PrimaryInstance? primary = await FindPrimaryAsync(tables);
+            if (primary is null)
             {
                 direct = await RunDirectlyAsync(database, keys, tables, silo, quiet);
-                keeper = await FindKeeperAsync(tables);
+                primary = await FindPrimaryAsync(tables);
             }
-            if (keeper is not null)
+            if (primary is not null)
                 await RunThroughDatabaseAsync(database, silo, quiet);
         }
         finally
@@ -93,17 +95,20 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Returns the primary instance's row. This instance's configured mode is applied only once, because an instance
-    /// that starts later can override it.
+    /// Reads the database row of the primary instance, which exists only if instances communicate through the database.
+    /// The first call also applies this instance's configured connection mode to the cluster. Later calls do not, so
+    /// that an instance that starts later can change the mode.
     /// </summary>
-    /// <returns>Null if instances connect directly.</returns>
-    private async Task<Keeper?> FindKeeperAsync(NpgsqlDataSource tables)
+    /// <returns>The row, or null if instances connect directly.</returns>
+    private async Task<PrimaryInstance?> FindPrimaryAsync(NpgsqlDataSource tables)
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
         if (!_hasChosen)
-            await (options.Connections == InstanceConnections.ThroughDatabase ? Keeper.BeginAsync(connection, stopping) : Keeper.EndAsync(connection, stopping));
+            await (options.Connections == InstanceConnections.ThroughDatabase
+                ? PrimaryInstance.BeginAsync(connection, stopping)
+                : PrimaryInstance.EndAsync(connection, stopping));
         _hasChosen = true;
-        return await Keeper.ReadAsync(connection, stopping);
+        return await PrimaryInstance.ReadAsync(connection, stopping);
     }
 
     private async Task RunThroughDatabaseAsync(InstanceDatabase database, ServerOptions silo, ILoggerFactory quiet)
@@ -111,13 +116,13 @@ internal sealed class InstanceRun(
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         await using DatabaseHost host = new(database, silo, _log, quiet);
         InstanceLog.TakesPartThroughDatabase(_log);
-        await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+        await serve(new RunningHost(host, host.Bootstrapped, ending.Token), ending);
     }
 
-    /// <summary>Runs the silo with direct connections.</summary>
+    /// <summary>Runs the silo with direct connections between instances.</summary>
     /// <returns>
-    /// After a switch to the database mode, the shutdown of the old host, which the caller does not need to await
-    /// before continuing.
+    /// A task for the shutdown of the host. It is still running if the cluster has switched to communication through
+    /// the database, and the caller can start the new host without waiting for it.
     /// </returns>
     private async Task<Task> RunDirectlyAsync(
         InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet)
@@ -145,7 +150,7 @@ internal sealed class InstanceRun(
             host = await OrleansHost.StartAsync(
                 database.ConnectionString, silo, orleans, url: null, restore: null, _ => { }, quiet, ending.Token);
             InstanceLog.TakesPart(_log, address.ToString());
-            await serve(new RunningHost(host, host.Founded, ending.Token), ending);
+            await serve(new RunningHost(host, host.Bootstrapped, ending.Token), ending);
         }
         catch (Exception) when (changed.IsCancellationRequested && !stopping.IsCancellationRequested)
         {
@@ -166,8 +171,9 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Cancels both sources when a starting instance switches the cluster to the database mode. Until then, it checks
-    /// that this instance can reach the other instances.
+    /// Waits until another instance switches the cluster to communication through the database, and then cancels
+    /// <paramref name="changed"/> and <paramref name="ending"/>. While it waits, it periodically checks that this
+    /// instance can reach the other instances.
     /// </summary>
     private async Task FollowOthersAsync(
         NpgsqlDataSource tables, InstanceKeys keys, IPAddress own, CancellationTokenSource changed, CancellationTokenSource ending)
@@ -178,8 +184,8 @@ internal sealed class InstanceRun(
             try
             {
                 await using NpgsqlConnection connection = await tables.OpenConnectionAsync(ending.Token);
-                InstanceReach reach = new(keys.AnswersAsync, TimeProvider.System);
-                await Keeper.AppearsAsync(
+                InstanceReach reach = new(keys.IsRespondingAsync, TimeProvider.System);
+                await PrimaryInstance.AppearsAsync(
                     connection,
                     async () =>
                     {
@@ -190,7 +196,7 @@ internal sealed class InstanceRun(
                 await changed.CancelAsync();
                 await ending.CancelAsync();
             }
-            catch (Exception e) when (IsPassing(e))
+            catch (Exception e) when (IsTransient(e))
             {
                 await Task.Delay(FaultPause, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -208,31 +214,33 @@ internal sealed class InstanceRun(
             _hasWarned = true;
             InstanceLog.DoesNotReach(_log, own.ToString(), unreached.Address.ToString(), unreached.Port);
         }
-        catch (Exception e) when (IsPassing(e))
+        catch (Exception e) when (IsTransient(e))
         {
-            // A database outage is logged elsewhere.
+            // Ignore the database failure, because InstanceOutages logs it.
         }
     }
 
     /// <summary>
-    /// Returns whether the exception is transient. Npgsql reports a connection that broke between two commands as if
-    /// the application had closed it.
+    /// Returns whether the exception is a transient database failure. This includes InvalidOperationException, which
+    /// Npgsql throws for a connection that broke between two commands.
     /// </summary>
-    private static bool IsPassing(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
+    private static bool IsTransient(Exception e) => DatabaseConnections.IsFault(e) || e is OperationCanceledException or InvalidOperationException;
 
     private ServerOptions ServerOptionsFor(DataFolder folder, string shared) => new()
     {
         DataFolder = folder.Path,
-        Witness = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
-        // More peers in one database would multiply the writes without tolerating any additional failure.
+        DurabilityMarker = new() { Folder = Path.GetFullPath(Path.Combine(shared, "witness")), TrustStorage = options.TrustStorage || isForDevelopment },
+        // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
+        // tolerating any additional failure.
         Peers = 1,
-        // The silo reports its key. An instance without the key then rejects secrets instead of storing plaintext.
+        // Pass the encryption keys to the silo, which announces its key id to the other instances. An instance without
+        // a key then rejects writes of secret values instead of storing them as plaintext.
         Interfaces = interfaces,
     };
 
     /// <summary>
-    /// Returns the default data folder. Each database gets its own folder, because the folder records that database's
-    /// progress.
+    /// Returns the default data folder. Each database gets its own folder, because the folder holds the durability
+    /// marker that detects a rollback of that database.
     /// </summary>
     private static string FolderFor(string connectionString)
     {
@@ -250,7 +258,8 @@ internal sealed class InstanceRun(
         try
         {
             Directory.CreateDirectory(folder);
-            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"), FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
+            using FileStream tried = new(Path.Combine(folder, $".{Guid.NewGuid()}"),
+                FileMode.CreateNew, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
             return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -4,15 +4,16 @@ using System.Threading.Channels;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// A WebSocket over grain calls, which is the silo's end of a client connection inside an Orleans cluster. Only a few
-/// messages are buffered in each direction, so a fast sender gets backpressure as on a network.
+/// A WebSocket implementation whose messages are carried by grain calls. It is the server side of a client connection
+/// inside an Orleans cluster. Only a few messages are buffered in each direction, so a fast sender gets backpressure as
+/// on a network.
 /// </summary>
 internal sealed class GrainCallWebSocket : WebSocket
 {
-    private const int WaitingMax = 16;
+    private const int MaxWaiting = 16;
 
-    private readonly Channel<byte[]> _toSilo = Channel.CreateBounded<byte[]>(WaitingMax);
-    private readonly Channel<byte[]> _toClient = Channel.CreateBounded<byte[]>(WaitingMax);
+    private readonly Channel<byte[]> _toSilo = Channel.CreateBounded<byte[]>(MaxWaiting);
+    private readonly Channel<byte[]> _toClient = Channel.CreateBounded<byte[]>(MaxWaiting);
     private volatile bool _isAborted;
     private volatile bool _isClosed;
 
@@ -34,12 +35,13 @@ internal sealed class GrainCallWebSocket : WebSocket
 
     /// <summary>Reads the next message from the silo to the client.</summary>
     /// <returns>The message, null on timeout, or an empty array if the connection is closed.</returns>
-    public async Task<byte[]?> ReadForClientAsync(TimeSpan patience, TimeProvider time)
+    public async Task<byte[]?> ReadForClientAsync(TimeSpan timeout, TimeProvider time)
     {
         try
         {
-            // Apply the timeout to the wait, not to a read. An abandoned read would consume a message and lose it.
-            return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(patience, time)
+            // Apply the timeout to WaitToReadAsync instead of ReadAsync. A read that timed out would stay pending and
+            // would consume and lose the next message.
+            return await _toClient.Reader.WaitToReadAsync().AsTask().WaitAsync(timeout, time)
                 && _toClient.Reader.TryRead(out byte[]? message) ? message : [];
         }
         catch (TimeoutException)

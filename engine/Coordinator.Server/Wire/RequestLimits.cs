@@ -5,8 +5,9 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Creates the responses for requests that exceed a limit or arrive while the silo is stopping. A long-running request
-/// never counts toward the same limit as the requests that could end it.
+/// Enforces the per-connection limits on pending requests, and creates the error responses for requests that exceed a
+/// limit or arrive while the silo is stopping. A long-running request, such as a lock wait, never counts toward the
+/// same limit as the requests that could end it.
 /// </summary>
 internal sealed class RequestLimits(HttpInterfaceOptions options)
 {
@@ -21,7 +22,9 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         _ => OpenRequestKind.Request,
     };
 
-    /// <summary>Returns the error if the limit for this kind has been reached, otherwise null.</summary>
+    /// <summary>
+    /// Returns an error code if the connection has reached its limit for this kind of request, otherwise null.
+    /// </summary>
     /// <param name="open">The number of pending requests of this kind.</param>
     public ErrorCode? CheckLimit(OpenRequestKind kind, int open)
     {
@@ -30,7 +33,7 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         return kind == OpenRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
     }
 
-    public ServerFrame Answer(ClientFrame frame, ErrorCode code)
+    public ServerFrame Response(ClientFrame frame, ErrorCode code)
     {
         string message = code switch
         {
@@ -38,34 +41,34 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
             ErrorCode.TooManyWatches => $"The connection has reached its limit of {options.WatchesPerConnectionMax} open watches.",
             _ => $"The connection has reached its limit of {options.OpenRequestsPerConnectionMax} pending requests of this kind.",
         };
-        ServerFrame answer = new() { CorrelationId = frame.CorrelationId };
+        ServerFrame response = new() { CorrelationId = frame.CorrelationId };
         if (frame.BodyCase == ClientFrame.BodyOneofCase.Command)
-            answer.Command = new CommandAnswer { Result = new CommandResult { Error = code }, Message = message };
+            response.Command = new CommandAnswer { Result = new CommandResult { Error = code }, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Query)
-            answer.Query = new QueryAnswer { Error = code, Message = message };
+            response.Query = new QueryAnswer { Error = code, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Watch)
-            answer.WatchPage = new WatchPage { Error = code, Message = message };
+            response.WatchPage = new WatchPage { Error = code, Message = message };
         else if (frame.BodyCase == ClientFrame.BodyOneofCase.Cluster)
-            answer.Cluster = new ClusterAnswer { Error = code, Message = message };
+            response.Cluster = new ClusterAnswer { Error = code, Message = message };
         else
-            answer.KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = code };
-        return answer;
+            response.KeepAlive = new KeepAliveAnswer { SessionId = frame.KeepAlive.SessionId, Error = code };
+        return response;
     }
 
     /// <summary>
-    /// Replaces a read response that exceeds the client's limit with an error, because sending it would close the
-    /// connection. A replica of an earlier version can return such a response.
+    /// Replaces a query response that exceeds the client's size limit with an error, because the client would close the
+    /// connection on receiving it. A replica that runs an earlier version can produce such a response.
     /// </summary>
     /// <returns>The size of the error response.</returns>
-    public static int RefuseTooLarge(ServerFrame answer, int bytes)
+    public static int RejectTooLarge(ServerFrame response, int bytes)
     {
-        answer.Query = new QueryAnswer
+        response.Query = new QueryAnswer
         {
-            Position = answer.Query.Position,
+            Position = response.Query.Position,
             Error = ErrorCode.AnswerTooLarge,
             Message = $"The response has {bytes} bytes, which exceeds the client's limit.",
         };
-        return answer.CalculateSize();
+        return response.CalculateSize();
     }
 
     private int MaxOf(OpenRequestKind kind) =>

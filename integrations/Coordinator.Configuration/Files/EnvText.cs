@@ -18,14 +18,14 @@ internal static class EnvText
     private static readonly string[] Assigners = ["export ", "declare -x ", Cmd, PowerShell];
 
     /// <summary>
-    /// The characters, other than letters and digits, that are allowed in names. No shell interprets them there, and
-    /// .NET and Docker accept them.
+    /// The characters, other than letters and digits, that are allowed in variable names. They have no special meaning
+    /// in a shell, and .NET and Docker accept them.
     /// </summary>
     private const string InNames = ":_-./,@%+";
 
     /// <summary>
-    /// The prefixes of Windows assignments, in which a backslash is literal. PowerShell escapes with a backtick, and
-    /// cmd has no escapes.
+    /// The prefixes of variable assignments in PowerShell and cmd scripts. In these assignments a backslash is literal,
+    /// because PowerShell escapes with a backtick and cmd has no escapes.
     /// </summary>
     private const string PowerShell = "$env:", Cmd = "set ";
 
@@ -35,7 +35,10 @@ internal static class EnvText
     private const string Escapes = "nrt\\\"$`";
     private const string Escaped = "\n\r\t\\\"$`";
 
-    /// <summary>The first characters that identify other file formats, with each format's description.</summary>
+    /// <summary>
+    /// The characters that indicate another file format when they start a line, each with a description of that format
+    /// for the error message.
+    /// </summary>
     private static readonly (char Start, string Format)[] Others =
     [
         ('[', "a section of an INI or TOML file"), ('<', "XML"), ('-', "a YAML list"), ('{', "JSON"), ('"', "a JSON fragment"),
@@ -56,7 +59,7 @@ internal static class EnvText
                 at = end + 1;
                 continue;
             }
-            // The cmd syntax set "NAME=VALUE".
+            // Handle the cmd syntax set "NAME=VALUE", in which the quotes surround the whole assignment.
             if (line.StartsWith("set \"", StringComparison.OrdinalIgnoreCase) && line[^1] == '"' && line.Contains('='))
             {
                 string[] pair = line[5..^1].ToString().Split('=', 2);
@@ -68,7 +71,9 @@ internal static class EnvText
             string name = equals < 0 ? "" : NameIn(text[at..equals]);
             if (name.Length == 0 || OtherFormat(name) is not null)
             {
-                string what = OtherFormat(line.ToString()) is { } other ? $"The text looks like {other}. Save it as JSON, like appsettings.json, or in .env format" : "Expected NAME=VALUE";
+                string what = OtherFormat(line.ToString()) is { } other
+                    ? $"The text looks like {other}. Save it as JSON, like appsettings.json, or in .env format"
+                    : "Expected NAME=VALUE";
                 throw new FormatException($"{what} ({PlaceOf(text, at)}).");
             }
             Add(name, ReadValue(text, equals + 1, AssignerOf(line), out at));
@@ -100,10 +105,14 @@ internal static class EnvText
     private static string ToName(string path)
     {
         if (path.Contains(Separator, StringComparison.Ordinal))
-            throw new FormatException($"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", which separates the segments of a setting's name.");
+            throw new FormatException(
+                $"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", "
+                + $"which separates the segments of a setting's name.");
         return path.All(c => char.IsLetterOrDigit(c) || InNames.Contains(c, StringComparison.Ordinal))
             ? path.Replace(":", Separator, StringComparison.Ordinal)
-            : throw new FormatException($"\"{path}\" cannot be written as an environment variable because a shell that reads the file could execute part of the name. Use JSON instead.");
+            : throw new FormatException(
+                $"\"{path}\" cannot be written as an environment variable because a shell that reads the file could execute part of the name. "
+                + $"Use JSON instead.");
     }
 
     private static string NameIn(string text)
@@ -139,11 +148,14 @@ internal static class EnvText
         if (at < text.Length && text[at] is '"' or '\'')
             return ReadQuoted(text, at, assigner switch { PowerShell => '`', Cmd => null, _ => '\\' }, out next);
         if (at < text.Length && CurlyQuotes.Contains(text[at], StringComparison.Ordinal))
-            throw new FormatException($"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. Use straight quotes, and keep {text[at]} only if it is part of the value.");
+            throw new FormatException(
+                $"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. "
+                + $"Use straight quotes, and keep {text[at]} only if it is part of the value.");
         int end = EndOfLine(text, at);
         next = end + 1;
         string line = text[at..end];
-        // "a#b" is a value, but "a #b" ends with a comment.
+        // A # starts a comment only at the start of the value or after white space. "a#b" is a value, but "a #b" is the
+        // value "a" and a comment.
         int comment = line.StartsWith('#') ? 0 : line.IndexOfAny([' ', '\t']) is var blank and >= 0 ? CommentIn(line, blank) : -1;
         string value = (comment < 0 ? line : line[..comment]).Trim();
         if (assigner == PowerShell)
@@ -152,7 +164,8 @@ internal static class EnvText
         return another > 0 && value[..another].TrimEnd()[^1] is '&' or ';' && value.IndexOf('=', another) > 0 ? throw AnotherIn(text, at + another) : value;
     }
 
-    private static FormatException AnotherIn(string text, int at) => new($"Found a second assignment at {PlaceOf(text, at)}. Put each NAME=VALUE on its own line.");
+    private static FormatException AnotherIn(string text, int at) =>
+        new($"Found a second assignment at {PlaceOf(text, at)}. Put each NAME=VALUE on its own line.");
 
     private static int CommentIn(string line, int from)
     {
@@ -186,7 +199,8 @@ internal static class EnvText
         if (rest.Length > 0 && rest[0] is not ('#' or ';'))
             throw new FormatException($"Unexpected text follows the closing {quote} at {PlaceOf(text, i)}.");
         // Text after a semicolon is a comment unless it looks like another assignment.
-        if (rest.StartsWith(';') && rest[1..].Trim() is var more && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
+        if (rest.StartsWith(';') && rest[1..].Trim() is var more
+            && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
             throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
         next = end + 1;
         return value.ToString();

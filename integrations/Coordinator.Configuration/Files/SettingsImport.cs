@@ -4,21 +4,21 @@ using Coordinator.Contracts;
 namespace Coordinator.Configuration;
 
 /// <summary>
-/// Imports settings while other clients may be writing. On success, there was a revision at which all settings had the
-/// imported values.
+/// Imports settings while other clients may be writing. The import succeeds only if it can verify that all settings had
+/// the imported values at one revision.
 /// </summary>
 /// <remarks>
-/// Without that check, two concurrent imports could leave a mix of both, because each writes only the differences from
-/// what it has read.
+/// Without that check, two concurrent imports could leave a mix of both, because each import writes only the
+/// differences from the state that it has read.
 /// </remarks>
 internal sealed class SettingsImport(CoordinatorConfiguration configuration, string prefix, IReadOnlyList<Setting> settings, ImportOptions options)
 {
-    private const int TriesMax = 100;
+    private const int MaxTries = 100;
 
     public async Task<ImportResult> RunAsync(CancellationToken cancellationToken)
     {
         ImportResult? done = null;
-        for (int tries = 0; tries < TriesMax; tries++)
+        for (int tries = 0; tries < MaxTries; tries++)
         {
             ConfigSnapshot present =
                 await configuration.SnapshotAsync(prefix, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -34,20 +34,21 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
             if (await IsWholeAsync(last, cancellationToken).ConfigureAwait(false))
                 return done;
         }
-        throw new ConditionFailedException($"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
+        throw new ConditionFailedException(
+            $"The import did not complete because other clients keep changing the settings under \"{prefix}\". Try again when they have stopped.");
     }
 
-    /// <summary>Executes the batches.</summary>
+    /// <summary>Executes each batch of changes as a transaction.</summary>
     /// <returns>
-    /// The revision of the last batch, or null if another client changed one of the file's settings and nothing was
-    /// written.
+    /// The revision of the last transaction, or null if nothing was written because another client changed one of the
+    /// imported settings.
     /// </returns>
     private async Task<long?> ExecuteAsync(IReadOnlyList<Step[]> batches, IReadOnlyList<Check> checks, CancellationToken cancellationToken)
     {
         foreach (Step[] steps in batches.Count > 1 ? batches : [])
         {
-            if (await RefusalOfAsync(steps, cancellationToken).ConfigureAwait(false) is { } refusal)
-                throw await NameAsync(refusal, steps, cancellationToken).ConfigureAwait(false);
+            if (await RejectionOfAsync(steps, cancellationToken).ConfigureAwait(false) is { } rejection)
+                throw await NameAsync(rejection, steps, cancellationToken).ConfigureAwait(false);
         }
         bool isChecked = batches.Count == 1 && batches[0].Length + checks.Count <= Limits.TransactionOperationsMax;
         long revision = 0;
@@ -70,9 +71,10 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     }
 
     /// <summary>
-    /// Tests whether the cluster would reject the steps, using a transaction whose condition is never true.
+    /// Tests whether the cluster would reject the steps, without applying them. It sends them in a transaction whose
+    /// condition is never true.
     /// </summary>
-    private async Task<CoordinatorException?> RefusalOfAsync(Step[] steps, CancellationToken cancellationToken)
+    private async Task<CoordinatorException?> RejectionOfAsync(Step[] steps, CancellationToken cancellationToken)
     {
         try
         {
@@ -87,14 +89,15 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
     }
 
     /// <summary>Finds the rejected key by bisection and returns an exception that names it.</summary>
-    private async Task<CoordinatorException> NameAsync(CoordinatorException refusal, Step[] steps, CancellationToken cancellationToken)
+    private async Task<CoordinatorException> NameAsync(CoordinatorException rejection, Step[] steps, CancellationToken cancellationToken)
     {
         while (steps.Length > 1)
         {
             Step[] half = [.. steps.Take(steps.Length / 2)];
-            steps = await RefusalOfAsync(half, cancellationToken).ConfigureAwait(false) is null ? [.. steps.Skip(half.Length)] : half;
+            steps = await RejectionOfAsync(half, cancellationToken).ConfigureAwait(false) is null ? [.. steps.Skip(half.Length)] : half;
         }
-        return new CoordinatorException(refusal.Code, $"\"{KeyOf(steps[0])}\" was rejected, and no change in its transaction was applied. {refusal.Message}", refusal);
+        return new CoordinatorException(rejection.Code,
+            $"\"{KeyOf(steps[0])}\" was rejected, and no change in its transaction was applied. {rejection.Message}", rejection);
     }
 
     private static string KeyOf(Step step) => step.Operation.Put?.Key ?? step.Operation.Delete.Key;
@@ -107,7 +110,8 @@ internal sealed class SettingsImport(CoordinatorConfiguration configuration, str
                 .SnapshotAsync(prefix, new ReadOptions { Revision = revision }, cancellationToken).ConfigureAwait(false);
             return ImportPlan.Make(prefix, settings, then.Entries, options.DeletesOthers).IsEmpty;
         }
-        // That revision has been compacted, so compare with the current state in another attempt.
+        // The revision of the import has been compacted, so the result cannot be verified. Return false, so that the
+        // next attempt compares with the current state.
         catch (RevisionCompactedException)
         {
             return false;

@@ -109,7 +109,9 @@ public static class SettingsTransferExtensions
             try
             {
                 if (!SettingPath.IsPart(SettingPath.Split(path)[0]))
-                    throw new FormatException($"The key \"{entry.Key}\" cannot be exported because it has a separator directly after \"{prefix}\", which a settings file cannot represent.");
+                    throw new FormatException(
+                        $"The key \"{entry.Key}\" cannot be exported because it has a separator directly after \"{prefix}\", "
+                        + $"which a settings file cannot represent.");
                 tree.Put(path, ToNode(entry));
             }
             catch (FormatException e)
@@ -141,7 +143,7 @@ public static class SettingsTransferExtensions
         }
     }
 
-    // Store text as a JSON string if it would otherwise be read as something else.
+    // Store text as a JSON string if it would otherwise be misread, for example as a JSON object.
     private static Setting ToStored(Setting setting) => setting.IsJson || StoredSetting.IsPlain(setting.Value)
         ? setting
         : setting with { Value = JsonText.Quote(setting.Value), IsJson = true };

@@ -10,17 +10,17 @@ using ExponentialBackoff = Coordinator.Contracts.ExponentialBackoff;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Provides the settings under a prefix. The application always sees one complete revision, and it keeps its settings
-/// if the service becomes unavailable.
+/// A configuration provider for the Coordinator settings under a key prefix. The application always sees one complete
+/// revision, and it keeps its settings if the cluster becomes unavailable.
 /// </summary>
 internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, ISettingsOnTrial, IDisposable
 {
     /// <summary>The maximum time for which consecutive changes are batched before the application sees them.</summary>
-    private static readonly TimeSpan GatheringMax = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxGathering = TimeSpan.FromMilliseconds(200);
 
     private readonly string _prefix;
     private readonly CoordinatorConfigurationOptions _options;
-    private readonly StartPatience _patience;
+    private readonly StartupWaitBudget _timeout;
     private readonly string _endpoints;
 
     private readonly OwnService? _own;
@@ -35,10 +35,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private readonly ReleaseFollower _releases;
     private readonly CancellationTokenSource _stopping = new();
 
-    // Held while changing the table or merging it into settings.
+    // This lock is held while _table is changed or merged into the published settings.
     private readonly SemaphoreSlim _turn = new(1);
 
-    // Overrides the settings for code that is evaluating a preview.
+    // Replaces the settings for the current asynchronous flow only, while that flow validates a proposed rollout.
     private readonly AsyncLocal<SettingsView?> _view = new();
     private volatile int _views;
     private long _revision;
@@ -48,14 +48,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     private Task? _following;
 
     /// <summary>Creates the provider.</summary>
-    /// <param name="own">The cluster that the client connects to, if it is hosted in this application.</param>
+    /// <param name="own">
+    /// The cluster that is hosted inside this application, or null if the client connects to external servers.
+    /// </param>
     public CoordinatorConfigurationProvider(
-        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartPatience patience, OwnService? own = null)
+        string prefix, CoordinatorConfigurationOptions options, CoordinatorClientOptions client, StartupWaitBudget timeout, OwnService? own = null)
     {
         _own = own;
         _prefix = prefix;
         _options = options;
-        _patience = patience;
+        _timeout = timeout;
         _loggers = new ApplicationLog(options.LoggerFactory ?? client.LoggerFactory);
         _log = _loggers.CreateLogger(SettingsLog.Category);
         client.LoggerFactory ??= _loggers;
@@ -73,7 +75,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// <summary>The revision up to which all changes have been applied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
-    /// <summary>The settings for the current caller, which are a preview if one is active.</summary>
+    /// <summary>
+    /// The settings for the current caller. While the caller is validating a proposed rollout, these are the proposed
+    /// settings.
+    /// </summary>
     private MergedSettings Settings => (_views > 0 ? _view.Value?.Settings : null) ?? (MergedSettings)Data;
 
     /// <summary>
@@ -93,14 +98,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         catch
         {
-            // The configuration is never built, so nothing else will dispose this provider.
+            // Dispose of the provider here. When loading fails, the configuration is never built, so nothing else will
+            // dispose of it.
             Dispose();
             throw;
         }
     }
 
     /// <summary>
-    /// Looks up a setting. A value that this source replaces as a whole hides its children in earlier sources.
+    /// Looks up a setting. If this provider replaces a value as a whole, such as a list, the children of that value in
+    /// earlier configuration sources are hidden.
     /// </summary>
     public override bool TryGet(string key, out string? value)
     {
@@ -115,8 +122,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     public void Dispose()
     {
         _host.Dispose();
-        // Skip the final report for a cluster that is hosted in this application, because it stops with the
-        // application.
+        // Report to the cluster that this instance is stopping. Skip the report if the cluster is hosted inside this
+        // application, because that cluster stops with the application.
         if (_own is null && _following is not null && !_stopping.IsCancellationRequested)
             _releases.End();
         _stopping.Cancel();
@@ -132,56 +139,61 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     {
         (ConfigSnapshot? copy, IReadOnlyList<ConfigEntry> copiedReleases, string noCopy) = ReadCopy();
         ConfigSnapshot formerReleases = new(copy?.Revision ?? 0, copiedReleases);
-        TimeSpan patience = _patience.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
+        TimeSpan timeout = _timeout.Left(_endpoints, copy is null ? _options.StartTimeout : _options.StartTimeoutWithCopy);
         long began = Stopwatch.GetTimestamp();
-        // Use a separate client with a short request timeout, so that an unavailable server does not use up the startup
-        // timeout.
-        _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(patience);
+        // Use a separate client with a short request timeout, so that one unavailable server does not use up the whole
+        // startup timeout.
+        _clientOptions.RequestTimeout = SettingsReader.RequestTimeout(timeout);
         if (_own is not null)
             OwnService.Connect(_clientOptions, _own.OpenStored);
         using CoordinatorClient starting = new(_clientOptions);
         try
         {
             (ConfigSnapshot snapshot, Exception? unconfirmed) = await SettingsReader
-                .ReadAsync(starting.Configuration, _prefix, patience, _stopping.Token).ConfigureAwait(false);
-            _patience.Renew(_endpoints);
-            // A server without a quorum may have older settings than the local copy.
+                .ReadAsync(starting.Configuration, _prefix, timeout, _stopping.Token).ConfigureAwait(false);
+            _timeout.Renew(_endpoints);
+            // Prefer the locally cached settings if they are newer. A server without a quorum may have returned stale
+            // settings.
             if (unconfirmed is not null && copy?.Revision > snapshot.Revision)
             {
                 _releases.Start(formerReleases);
                 StartWithoutService(unconfirmed, copy, noCopy);
                 return 0;
             }
-            // A different cluster responded. The next read, which follows immediately, logs that.
-            if (copy is not null && AnotherCluster.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
+            // A different cluster responded and lacks some settings, so start from the locally cached settings. The
+            // background read that follows immediately logs a warning.
+            if (copy is not null && ClusterChangeCheck.Lacks(copy.ClusterId, copy.Entries, snapshot) > 0)
             {
                 _releases.Start(formerReleases);
                 Use(copy);
                 return 0;
             }
             ReadConsistency consistency = unconfirmed is null ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-            await _releases.StartAsync(starting.Configuration, formerReleases, consistency, patience - Stopwatch.GetElapsedTime(began), _stopping.Token)
+            await _releases.StartAsync(starting.Configuration, formerReleases, consistency, timeout - Stopwatch.GetElapsedTime(began), _stopping.Token)
                 .ConfigureAwait(false);
-            // Load the copy first, so that its values stay in use where the current values are invalid.
+            // Load the locally cached settings first, so that a cached value stays in use if the current value of that
+            // key is invalid.
             if (copy is not null)
                 Use(copy);
-            bool isWhole = await TakeAsync(starting.Configuration, snapshot, patience - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
+            bool isWhole = await TakeAsync(starting.Configuration, snapshot, timeout - Stopwatch.GetElapsedTime(began)).ConfigureAwait(false);
             Renew(snapshot.Revision);
             if (snapshot.Entries.Count == 0)
-                await TellNearbyAsync(starting.Configuration).ConfigureAwait(false);
+                await LogNearbyPrefixesAsync(starting.Configuration).ConfigureAwait(false);
             return isWhole ? snapshot.Revision : 0;
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException)
         {
-            _patience.WaitedInVain(_endpoints, Stopwatch.GetElapsedTime(began));
+            _timeout.RecordFailedWait(_endpoints, Stopwatch.GetElapsedTime(began));
             _releases.Start(formerReleases);
             StartWithoutService(e, copy, noCopy);
             return 0;
         }
     }
 
-    /// <summary>Reads the local copy.</summary>
-    /// <returns>The copy and its rollouts, or the reason why a configured copy is unusable.</returns>
+    /// <summary>Reads the file of locally cached settings.</summary>
+    /// <returns>
+    /// The cached settings and rollouts. If a cache file is configured but unusable, the reason is returned instead.
+    /// </returns>
     private (ConfigSnapshot? Copy, IReadOnlyList<ConfigEntry> Releases, string NoCopy) ReadCopy()
     {
         try
@@ -204,9 +216,10 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         if (!_options.Optional)
         {
-            _patience.Renew(_endpoints);
+            _timeout.Renew(_endpoints);
             throw new InvalidOperationException(
-                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. {reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
+                $"The settings under \"{_prefix}\" could not be read from {_endpoints} within {_options.StartTimeout}. "
+                + $"{reason.Message}{noCopy} To start the application without them, set {nameof(CoordinatorConfigurationOptions.Optional)} to true.",
                 reason);
         }
         SettingsLog.StartedWithout(_log, _prefix, reason.Message + noCopy);
@@ -246,7 +259,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             try
             {
                 if (revision == 0)
-                    revision = await ReadAnewAsync().ConfigureAwait(false);
+                    revision = await ReloadSettingsAsync().ConfigureAwait(false);
                 if (revision > 0)
                 {
                     await foreach (long taken in FollowFromAsync(revision + 1).ConfigureAwait(false))
@@ -262,7 +275,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             }
             catch (RevisionCompactedException e)
             {
-                // The history has been compacted past this revision, or the cluster has changed.
+                // The watch cannot resume, because the history has been compacted past this revision or the cluster has
+                // changed. Reload all settings.
                 SettingsLog.Interrupted(_log, _prefix, e.Message);
                 revision = 0;
                 continue;
@@ -278,7 +292,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     /// <summary>
-    /// Applies changes and yields each resulting revision. Changes that are already queued are applied as one batch.
+    /// Watches for changes from the given revision, applies them and yields each resulting revision. Changes that have
+    /// already arrived are applied as one batch.
     /// </summary>
     private async IAsyncEnumerable<long> FollowFromAsync(long next)
     {
@@ -299,7 +314,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                     Take(updates.Current);
                     coming = updates.MoveNextAsync().AsTask();
                 }
-                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < GatheringMax);
+                while (coming is { IsCompletedSuccessfully: true, Result: true } && Stopwatch.GetElapsedTime(began) < MaxGathering);
                 await RenewAsync(Math.Max(revision, _revision)).ConfigureAwait(false);
             }
             finally
@@ -307,25 +322,26 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
                 _turn.Release();
             }
             _releases.Changed();
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
             yield return revision;
         }
     }
 
     /// <summary>Reloads all settings.</summary>
     /// <returns>Their revision, or 0 if they cannot be used yet.</returns>
-    private async Task<long> ReadAnewAsync()
+    private async Task<long> ReloadSettingsAsync()
     {
         long before = Revision;
         ConfigSnapshot snapshot =
             await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: _stopping.Token).ConfigureAwait(false);
-        if (IsOfAnother(snapshot))
+        if (IsFromOtherCluster(snapshot))
             return 0;
         bool isChanged;
         await _turn.WaitAsync(_stopping.Token).ConfigureAwait(false);
         try
         {
-            // A newer revision was read in the meantime for a rollout.
+            // Discard this snapshot if a newer revision was loaded in the meantime, which happens when a rollout is
+            // processed.
             if (_revision != before && _revision > snapshot.Revision)
                 return snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -341,7 +357,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         }
         _releases.Changed();
         if (isChanged)
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
         return snapshot.Revision;
     }
 
@@ -349,9 +365,9 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     /// Returns true, and logs the reason, if the snapshot is from a different cluster and the application must keep its
     /// current settings.
     /// </summary>
-    private bool IsOfAnother(ConfigSnapshot snapshot)
+    private bool IsFromOtherCluster(ConfigSnapshot snapshot)
     {
-        int missing = AnotherCluster.Lacks(_clusterId, _table.Entries, snapshot);
+        int missing = ClusterChangeCheck.Lacks(_clusterId, _table.Entries, snapshot);
         if (missing == 0)
             return false;
         string restart = _options.CopyFile is { } copy ? $"delete {copy} and restart the application" : "restart the application";
@@ -360,20 +376,23 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return true;
     }
 
-    /// <summary>Loads a snapshot into the table.</summary>
-    /// <param name="patience">The timeout for reading the previous values of invalid settings.</param>
-    /// <returns>Whether those values could be read.</returns>
-    private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan patience)
+    /// <summary>
+    /// Loads a snapshot into the settings table. For keys with invalid values, it also reads their previous values from
+    /// the cluster.
+    /// </summary>
+    /// <param name="timeout">The timeout for reading the previous values.</param>
+    /// <returns>False if the previous values could not be read in time.</returns>
+    private async Task<bool> TakeAsync(CoordinatorConfiguration configuration, ConfigSnapshot snapshot, TimeSpan timeout)
     {
         _table.Replace(snapshot.Entries);
         bool isWhole = _table.Broken.Count == 0
-            || await SettingsReader.ReadFormerAsync(configuration, _table, patience, _stopping.Token).ConfigureAwait(false);
+            || await SettingsReader.ReadFormerAsync(configuration, _table, timeout, _stopping.Token).ConfigureAwait(false);
         _clusterId = snapshot.ClusterId;
         SettingsLog.Read(_log, snapshot.Entries.Count, _prefix, snapshot.Revision);
         return isWhole;
     }
 
-    private async Task TellNearbyAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
+    private async Task LogNearbyPrefixesAsync(CoordinatorConfiguration configuration) => SettingsLog.NothingFound(
         _log, _prefix, _endpoints, await NearbyPrefixes.DescribeAsync(configuration, _prefix, _stopping.Token).ConfigureAwait(false));
 
     private void Take(ConfigUpdate update)
@@ -398,15 +417,16 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     /// <summary>
-    /// Reads the settings that a rollout is based on. If they cannot be read, the rollout does not take effect yet.
+    /// Reloads the settings, because a rollout is based on a later revision than the one that is loaded. If the
+    /// settings cannot be read, the rollout does not take effect yet.
     /// </summary>
-    /// <returns>The table's resulting revision.</returns>
+    /// <returns>The revision that is loaded afterward.</returns>
     private async Task<long> CatchUpAsync(long revision)
     {
         try
         {
             ConfigSnapshot snapshot = await _client.Configuration.SnapshotAsync(_prefix, cancellationToken: _stopping.Token).ConfigureAwait(false);
-            if (((ISettingsOnTrial)this).IsOfAnother(snapshot) || snapshot.Revision <= revision)
+            if (((ISettingsOnTrial)this).IsFromOtherCluster(snapshot) || snapshot.Revision <= revision)
                 return revision;
             revision = snapshot.Revision;
             await TakeAsync(_client.Configuration, snapshot, _options.StartTimeout).ConfigureAwait(false);
@@ -434,7 +454,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
         return _releases.ChangesAt(_revision) is { Count: > 0 } released ? _table.MergeWith(released, out _) : merged;
     }
 
-    bool ISettingsOnTrial.IsOfAnother(ConfigSnapshot snapshot) => _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
+    bool ISettingsOnTrial.IsFromOtherCluster(ConfigSnapshot snapshot) =>
+        _clusterId.Length > 0 && snapshot.ClusterId.Length > 0 && snapshot.ClusterId != _clusterId;
 
     async Task<(MergedSettings Settings, string? Unreadable)> ISettingsOnTrial.PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping)
     {
@@ -480,7 +501,7 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
             _turn.Release();
         }
         if (!isSame)
-            await _application.TellAsync().ConfigureAwait(false);
+            await _application.ReportAsync().ConfigureAwait(false);
     }
 
     private void Keep(long revision)

@@ -7,25 +7,27 @@ namespace Coordinator.Configuration.Provider;
 internal static class SettingsReader
 {
     /// <summary>The maximum number of previous values of one key that are searched for a valid value.</summary>
-    private const int FormerMax = 10;
+    private const int MaxFormer = 10;
 
-    /// <summary>The maximum number of such reads across all keys.</summary>
-    private const int FormerReadsMax = 100;
+    /// <summary>The maximum total number of reads of previous values, across all keys with invalid values.</summary>
+    private const int MaxFormerReads = 100;
 
     /// <summary>
-    /// The share of the startup timeout for the linearizable read. The rest is for reading from a server that has no
-    /// quorum.
+    /// The fraction of the startup timeout that the linearizable read can use. The remaining time is for the fallback
+    /// read from a server that has no quorum.
     /// </summary>
     private const double LinearizableShare = 0.8;
 
     /// <summary>
-    /// Slightly larger, so that the client's own timeout, which has a more informative message, expires first.
+    /// The fraction of the startup timeout after which the linearizable read is canceled. It is slightly larger than
+    /// <see cref="LinearizableShare"/>, so that the client's own timeout, which has a more informative message, expires
+    /// first.
     /// </summary>
-    private const double LinearizableShareMax = 0.85;
+    private const double MaxLinearizableShare = 0.85;
 
     /// <summary>
-    /// Returns the request timeout for the startup client. The client abandons an unresponsive server after half of
-    /// this time.
+    /// Returns the request timeout for the client that reads the settings at startup. The client switches to another
+    /// server if one does not respond within half of this time.
     /// </summary>
     public static TimeSpan RequestTimeout(TimeSpan startTimeout) => startTimeout * LinearizableShare;
 
@@ -41,7 +43,7 @@ internal static class SettingsReader
     {
         long began = Stopwatch.GetTimestamp();
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(startTimeout * LinearizableShareMax);
+        limit.CancelAfter(startTimeout * MaxLinearizableShare);
         while (true)
         {
             try
@@ -50,7 +52,8 @@ internal static class SettingsReader
             }
             catch (RevisionCompactedException) when (Stopwatch.GetElapsedTime(began) < startTimeout)
             {
-                // The revision was compacted between two pages. Retry at a later revision.
+                // The revision was compacted while the settings were being read page by page. Retry at a later
+                // revision.
                 continue;
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException
@@ -67,18 +70,19 @@ internal static class SettingsReader
     }
 
     /// <summary>
-    /// Supplies the table with previous values of its invalid keys, going back until a valid value is found.
+    /// For each key with an invalid value, reads earlier values until it finds a valid one, and gives that value to the
+    /// table.
     /// </summary>
     /// <remarks>
-    /// The most recently changed keys come first, because the history of older changes may be compacted. The reads need
-    /// no quorum, because history does not change.
+    /// The most recently changed keys are read first, because the history of older changes may be compacted. The reads
+    /// need no quorum, because history does not change.
     /// </remarks>
     /// <returns>False if the reads did not complete in time.</returns>
     public static async Task<bool> ReadFormerAsync(
         CoordinatorConfiguration configuration, SettingsTable table, TimeSpan timeout, CancellationToken stopping)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        patience.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
+        using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        waitTimeout.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
         int reads = 0;
         foreach (ConfigEntry broken in table.Broken.OrderByDescending(entry => entry.ModifyRevision))
         {
@@ -86,10 +90,10 @@ internal static class SettingsReader
             {
                 ConfigEntry? former = broken;
                 // Version 1 of a key has no previous value.
-                for (int back = 0; back < FormerMax && former is { Version: not 1, ModifyRevision: > 1 } && reads < FormerReadsMax; back++, reads++)
+                for (int back = 0; back < MaxFormer && former is { Version: not 1, ModifyRevision: > 1 } && reads < MaxFormerReads; back++, reads++)
                 {
                     ReadOptions before = new() { Revision = former.ModifyRevision - 1, Consistency = ReadConsistency.Serializable };
-                    former = await configuration.GetAsync(broken.Key, before, patience.Token).ConfigureAwait(false);
+                    former = await configuration.GetAsync(broken.Key, before, waitTimeout.Token).ConfigureAwait(false);
                     if (former is null || table.PutFormer(former))
                         break;
                 }
@@ -112,12 +116,12 @@ internal static class SettingsReader
     private static async Task<ConfigSnapshot?> ReadKnownAsync(
         CoordinatorConfiguration configuration, string prefix, TimeSpan timeout, CancellationToken stopping)
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        patience.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
+        using CancellationTokenSource waitTimeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        waitTimeout.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero);
         try
         {
             ReadOptions known = new() { Consistency = ReadConsistency.Serializable };
-            return await configuration.SnapshotAsync(prefix, known, patience.Token).ConfigureAwait(false);
+            return await configuration.SnapshotAsync(prefix, known, waitTimeout.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is CoordinatorException or TimeoutException
             || (e is OperationCanceledException && !stopping.IsCancellationRequested))

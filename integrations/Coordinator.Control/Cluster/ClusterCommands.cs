@@ -12,25 +12,30 @@ namespace Coordinator.Control;
 internal static class ClusterCommands
 {
     /// <summary>
-    /// The --group option. If it is omitted, commands that display groups use all groups, and commands that change a
-    /// group use group 0.
+    /// The --group option, which selects a Raft group. If it is omitted, commands that display groups use all groups,
+    /// and commands that change a group use group 0.
     /// </summary>
     public static Option<int?> Group { get; } = new("--group") { Description = "The group to use, in a cluster with several groups.", HelpName = "number" };
 
     public static Command Status()
     {
-        Command status = new("status", "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. Exits with code 1 if a group has no leader or cannot tolerate another failure.");
+        Command status =
+            new("status",
+                "Shows each group's peers, leader and fault tolerance, and each server's version and warnings. "
+                + "Exits with code 1 if a group has no leader or cannot tolerate another failure.");
         status.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             List<GroupInfo> groups = await ReadAsync(client, null, cancelled);
-            JsonObject told = await ReadStatusAsync(parsed, cancelled);
+            JsonObject reported = await ReadStatusAsync(parsed, cancelled);
             if (Output.IsJson(parsed))
-                groups.ForEach(group => Output.WriteJson(JsonOf(group, told)));
+                groups.ForEach(group => Output.WriteJson(JsonOf(group, reported)));
             else
-                Write(groups, told);
+                Write(groups, reported);
             // A group with a single voter never tolerates a failure, so that is not reported as a problem.
-            return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1)) ? ExitCode.Done : ExitCode.No;
+            return groups.TrueForAll(group => group.LeaderPeerId is not null && (group.FailuresTolerated > 0 || group.Voters == 1))
+                ? ExitCode.Done
+                : ExitCode.No;
         });
         return status;
     }
@@ -67,7 +72,8 @@ internal static class ClusterCommands
         transfer.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            // Read the status first, because a failure after the transfer would look like a failed transfer.
+            // Read the status before the transfer. If that read failed after the transfer, the command would report an
+            // error although the transfer succeeded.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
             if (Output.IsJson(parsed))
@@ -81,8 +87,13 @@ internal static class ClusterCommands
 
     public static Command ConfirmUpgrade()
     {
-        Argument<int?> level = new("level") { Description = "The feature level. The default is the highest level that this version supports.", Arity = ArgumentArity.ZeroOrOne };
-        Command confirm = new("confirm-upgrade", "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
+        Argument<int?> level = new("level")
+        {
+            Description = "The feature level. The default is the highest level that this version supports.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        Command confirm = new("confirm-upgrade",
+            "Confirms that all servers will stay on their current version. The previous version can no longer serve the cluster afterward.") { level };
         confirm.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
@@ -99,8 +110,9 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Returns the highest level that all servers support. If that is not above the current level, returns the highest
-    /// level that this version knows, so that the cluster reports which server is not ready.
+    /// Returns the feature level to confirm when the user does not specify one. This is the highest level that all
+    /// servers support. If that is not above the current level, the highest level that coordctl knows is returned
+    /// instead, so that the cluster's error names the server that is not upgraded.
     /// </summary>
     internal static int LevelToConfirm(IReadOnlyList<GroupInfo> groups)
     {
@@ -109,8 +121,8 @@ internal static class ClusterCommands
         return possible > level ? possible : Math.Max(level, FeatureLevels.Known);
     }
 
-    /// <summary>Describes groups.</summary>
-    /// <param name="only">A single group, or null for all groups.</param>
+    /// <summary>Reads the descriptions of Raft groups from the cluster.</summary>
+    /// <param name="only">The number of a single group, or null for all groups.</param>
     public static async Task<List<GroupInfo>> ReadAsync(CoordinatorClient client, int? only, CancellationToken cancelled)
     {
         List<GroupInfo> groups = [];
@@ -137,15 +149,18 @@ internal static class ClusterCommands
             ["group", "peer", "silo", .. hasDatabases ? ["database"] : Array.Empty<string>(), "state", "applied", "behind", ""],
             groups.SelectMany(group => group.Peers.Select(peer => (IReadOnlyList<string>)
             [
-                Number(group.Group), Number(peer.PeerId), PlaceOf(group, peer, status).Silo, .. hasDatabases ? [PlaceOf(group, peer, status).Database ?? ""] : Array.Empty<string>(),
+                Number(group.Group), Number(peer.PeerId), PlaceOf(group, peer, status).Silo, .. hasDatabases
+                    ? [PlaceOf(group, peer, status).Database ?? ""]
+                    : Array.Empty<string>(),
                 peer.IsVoter ? peer.State : $"{peer.State}, learner", Number(peer.AppliedIndex),
                 peer.State is "unknown" or "stopped" or "lost" ? "" : Number(Math.Max(0, group.CommitIndex - peer.AppliedIndex)), peer.Detail,
             ])));
     }
 
     /// <summary>
-    /// Returns a peer's JSON output with its actual silo. In an Orleans cluster, peers move between silos and the group
-    /// knows only each peer's database, which must not be reported as the silo.
+    /// Returns the JSON output for a peer, with the silo that currently runs it. In an Orleans cluster, peers move
+    /// between silos, and the group description contains the peer's database in place of a silo. The silo is therefore
+    /// taken from the status response.
     /// </summary>
     public static JsonObject JsonOf(GroupInfo group, PeerInfo peer, JsonObject status)
     {
@@ -170,7 +185,9 @@ internal static class ClusterCommands
         {
             string leader = group.LeaderPeerId is { } peer ? $"peer {peer} is the leader in term {group.Term}" : "no leader";
             Console.WriteLine(
-                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters are up to date, {group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} can fail; {group.Sessions} sessions; feature level {group.FeatureLevel}"
+                $"Group {group.Group}: {leader}; {group.VotersCaughtUp} of {group.Voters} voters are up to date, "
+                + $"{group.FailuresTolerated} {(group.FailuresTolerated == 1 ? "peer" : "peers")} can fail; "
+                + $"{group.Sessions} sessions; feature level {group.FeatureLevel}"
                 + (group.PossibleFeatureLevel > group.FeatureLevel ? $", {group.PossibleFeatureLevel} can be confirmed" : ""));
         }
         if (groups.Max(group => group.GrantsHeldBackUntil) is { } until)
@@ -203,7 +220,8 @@ internal static class ClusterCommands
         .Where(one => only is null || one!["group"]!.GetValue<int>() == only).SelectMany(one => one!["peers"]!.AsArray()).Select(peer => peer!);
 
     /// <summary>
-    /// Returns the names that the session waits for, or only their count if the waits ended before the names were read.
+    /// Returns the names of the resources that the session waits for. If the waits ended before the names could be
+    /// read, returns only the number of waits.
     /// </summary>
     private static string WaitsOf(SessionDescription session, WaitedFor? waitedFor)
     {

@@ -4,20 +4,26 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>The "end-hold-back" command, which ends a restored cluster's grace period early.</summary>
+/// <summary>
+/// The "end-hold-back" command. After a restore, the cluster grants no locks for a grace period, and this command ends
+/// that period early.
+/// </summary>
 internal static class HoldBackCommand
 {
     private const string Risk =
-        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
+        "Clients that held locks before the restore may still be running, and new holders would run concurrently with them. "
+        + "Stop all such clients, or make sure that fenced tables reject them. Then confirm with --former-holders-stopped.";
 
-    /// <summary>Explains why no locks are granted.</summary>
+    /// <summary>Returns the message that explains why a restored cluster grants no locks yet.</summary>
     public static string Describe(DateTimeOffset until) =>
-        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because former holders may still be running. If all of them have stopped, run \"coordctl end-hold-back\" to end the grace period.";
+        $"The cluster was restored and grants no locks until {TimeText.Format(until)}, because clients that held locks before "
+        + $"the restore may still be running. If all of those clients have stopped, run \"coordctl end-hold-back\" to end this grace period.";
 
     public static Command Build()
     {
         Option<bool> stopped = new("--former-holders-stopped") { Description = "Confirms that all clients that held locks before the restore have stopped." };
-        Command end = new("end-hold-back", $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
+        Command end = new("end-hold-back",
+            $"Ends the grace period after a restore, so that the cluster grants locks immediately. {Risk}") { ClusterCommands.Group, stopped };
         end.SetAction(async (parsed, cancelled) =>
         {
             if (!parsed.GetValue(stopped))
@@ -26,9 +32,10 @@ internal static class HoldBackCommand
             using SiloApi api = Connection.OpenHttp(parsed);
             foreach (GroupInfo group in await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled))
             {
-                JsonObject answer = await api.AskAsync(
-                    HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back", new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
-                Console.WriteLine(Output.IsJson(parsed) ? answer.ToJsonString() : $"Group {group.Group} is granting locks.");
+                JsonObject response = await api.AskAsync(
+                    HttpMethod.Post, $"/v1/groups/{group.Group}/end-hold-back",
+                    new JsonObject { ["formerHoldersStopped"] = true }, isRepeatable: true, cancelled);
+                Console.WriteLine(Output.IsJson(parsed) ? response.ToJsonString() : $"Group {group.Group} is granting locks.");
             }
             return ExitCode.Done;
         });

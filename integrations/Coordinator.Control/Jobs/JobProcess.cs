@@ -5,12 +5,15 @@ using Coordinator.Contracts;
 namespace Coordinator.Control;
 
 /// <summary>Runs one attempt of a job's command and determines the result to report to the cluster.</summary>
-/// <param name="isAgainIfLost">Whether another machine restarts the run if this machine is lost or shuts down.</param>
-/// <param name="killDelay">The delay between the stop signal at the time limit and killing the command.</param>
+/// <param name="isAgainIfLost">Whether another machine restarts the run if this machine dies or shuts down.</param>
+/// <param name="killDelay">
+/// How long the command has to exit after it exceeds its time limit and receives SIGTERM. It is killed after that.
+/// </param>
 internal sealed class JobProcess(
-    IReadOnlyList<string> command, Signals signals, LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
+    IReadOnlyList<string> command, Signals signals,
+    LossReason whyLost, bool isAgainIfLost, TimeSpan? limit, TimeSpan killDelay, int retries, TimeSpan retryDelay)
 {
-    private static readonly TimeSpan RetryDelayMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromDays(1);
 
     /// <summary>Runs the command.</summary>
     /// <param name="failures">The number of failed earlier attempts.</param>
@@ -29,17 +32,18 @@ internal sealed class JobProcess(
             over.CancelAfter(time);
         int? code = await HeldProcess.RunAsync(command, variables, signals, killed.Token);
         if (run.LostToken.IsCancellationRequested)
-            await LockAndElectCommands.TellLostAsync(whyLost);
+            await LockAndElectCommands.ReportLossAsync(whyLost);
         return code switch
         {
             null => new CrontabResult(ExitCode.NotFound, null),
             _ when run.LostToken.IsCancellationRequested => new CrontabResult(ExitCode.Killed, new RunResult { Outcome = RunOutcome.Lost }),
             0 when !over.IsCancellationRequested => new CrontabResult(ExitCode.Done, new RunResult { Outcome = RunOutcome.Succeeded }),
             // After an external signal, do not retry on this machine, even if the time limit was also reached.
-            _ when signals.HasCome => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
+            _ when signals.HasExternalSignal => new CrontabResult(FailureOf(code.Value), isAgainIfLost && !signals.IsTyped
                 ? new RunResult { Outcome = RunOutcome.HandedOver }
                 : new RunResult { Outcome = RunOutcome.Stopped, Message = "stopped by a signal" }),
-            _ when over.IsCancellationRequested => Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
+            _ when over.IsCancellationRequested =>
+                Fail(code.Value, RunOutcome.Stopped, $"exceeded its time limit of {Durations.Format(limit!.Value)}", failures),
             _ => Fail(code.Value, RunOutcome.Failed, $"exit code {code}", failures),
         };
     }
@@ -48,12 +52,13 @@ internal sealed class JobProcess(
     {
         RunResult result = new() { Outcome = outcome, Message = message };
         if (failures < retries)
-            result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, RetryDelayMax, failures).TotalMicroseconds;
+            result.RetryAfterUs = (long)ExponentialBackoff.GetDelay(retryDelay, MaxRetryDelay, failures).TotalMicroseconds;
         return new CrontabResult(FailureOf(code), result);
     }
 
     /// <summary>
-    /// Returns a failure code. A command that was stopped did not finish its work, even if it exited with 0.
+    /// Returns the exit code for a failed attempt, which is never 0. A command that was stopped did not finish its
+    /// work, even if it exited with 0.
     /// </summary>
     private static int FailureOf(int code) => code == ExitCode.Done ? ExitCode.NotAcquired : code;
 }

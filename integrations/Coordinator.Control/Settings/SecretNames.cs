@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Recognizes keys whose values are hidden in listings, which can end up in build logs or screenshots. "config get" and
-/// --json still print the values.
+/// Recognizes keys whose names suggest a secret, such as "password" or "token". Their values are hidden in listings,
+/// because listings can end up in build logs or screenshots. "config get" and --json still print the values.
 /// </summary>
 internal static partial class SecretNames
 {
@@ -12,6 +12,7 @@ internal static partial class SecretNames
 
     public static bool Holds(string key) => Secret().IsMatch(key);
 
-    [GeneratedRegex(@"passw|pwd|secret|token|credential|(api|access|private|account|shared|encryption)[-_.]?key|connection[-_.]?string", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(@"passw|pwd|secret|token|credential|(api|access|private|account|shared|encryption)[-_.]?key|connection[-_.]?string",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Secret();
 }

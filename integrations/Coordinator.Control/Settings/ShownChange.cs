@@ -3,11 +3,13 @@ using Coordinator.Client;
 
 namespace Coordinator.Control;
 
-/// <summary>A change of a key, as it is printed.</summary>
+/// <summary>A change of a configuration key, in the form that coordctl prints.</summary>
 internal sealed record ShownChange(ConfigChangeKind Kind, string Key, ShownEntry? Before, ShownEntry? Now, long? Revision, DateTimeOffset? At = null)
 {
     public static ShownChange Of(ConfigChange change, ConfigUpdate update) => new(
-        change.Kind, change.Key, change.Previous is { } before ? ShownEntry.Of(before) : null, change.Entry is { } now ? ShownEntry.Of(now) : null, update.Revision, update.At);
+        change.Kind, change.Key, change.Previous is { } before
+            ? ShownEntry.Of(before)
+            : null, change.Entry is { } now ? ShownEntry.Of(now) : null, update.Revision, update.At);
 
     public void Write(ParseResult parsed)
     {

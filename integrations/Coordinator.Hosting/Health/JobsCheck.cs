@@ -2,18 +2,21 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Checks that the jobs that this instance registers succeed in time on any instance.</summary>
+/// <summary>
+/// A health check that verifies that each job registered by this instance has succeeded in time, regardless of which
+/// instance ran it.
+/// </summary>
 internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         DateTimeOffset now = time.GetUtcNow();
-        string[] troubles =
+        string[] problems =
         [
-            .. (jobs?.All ?? []).Select(job => job.FindTrouble(now) is { } trouble ? $"Job \"{job.Name}\": {trouble}" : null).OfType<string>(),
+            .. (jobs?.All ?? []).Select(job => job.FindProblem(now) is { } problem ? $"Job \"{job.Name}\": {problem}" : null).OfType<string>(),
         ];
-        return Task.FromResult(troubles.Length == 0
+        return Task.FromResult(problems.Length == 0
             ? HealthCheckResult.Healthy("All jobs are healthy.")
-            : new HealthCheckResult(context.Registration.FailureStatus, string.Join(" ", troubles)));
+            : new HealthCheckResult(context.Registration.FailureStatus, string.Join(" ", problems)));
     }
 }

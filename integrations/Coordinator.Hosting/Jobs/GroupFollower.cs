@@ -7,14 +7,15 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// The single watch for all of this instance's jobs in one group. It receives updates as long as the session that
-/// registered the jobs is alive. When that session ends, each job is registered again. This class is thread-safe.
+/// Maintains one watch for all of this instance's jobs in one Raft group. The watch receives updates as long as the
+/// session that registered the jobs is alive. When that session ends, each job is registered again. This class is
+/// thread-safe.
 /// </summary>
-internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobNews news)
+internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvider time, ILogger log, JobEventLogger news)
 {
     private const long BeingPut = -1;
-    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
     private readonly List<JobState> _states = [];
@@ -49,7 +50,8 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     {
         lock (_gate)
         {
-            // Otherwise the permission to run the job was revoked in the meantime.
+            // If the session is no longer BeingPut, the permission to run the job was revoked during the registration,
+            // and the job must stay unregistered.
             if (state.Session == BeingPut)
                 state.Session = session;
             // Session IDs increase, so a lower ID belongs to an older session.
@@ -64,7 +66,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     private async Task ObserveAsync(long session, CancellationToken stopping)
     {
         await Task.Yield();
-        ExponentialBackoff pause = new(PauseMin, PauseMax);
+        ExponentialBackoff pause = new(MinPause, MaxPause);
         while (IsPresent(session))
         {
             try
@@ -74,7 +76,7 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
                     pause.Reset();
                     if (!IsPresent(session))
                         return;
-                    Tell(page);
+                    Report(page);
                 }
             }
             catch (CoordinatorException e) when (e.Code == ErrorCode.SessionNotFound)
@@ -95,14 +97,14 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
         }
     }
 
-    private void Tell(StreamItem.Jobs page)
+    private void Report(StreamItem.Jobs page)
     {
         JobState[] states = States();
         DateTimeOffset now = time.GetUtcNow();
         foreach (JobInfo job in page.Changed)
         {
             if (Array.Find(states, state => state.Name == job.Name) is { } known)
-                news.Tell(jobs, known, known.Tell(job, now), job);
+                news.Report(jobs, known, known.Report(job, now), job);
         }
         foreach (JobState lost in states.Where(state => page.Lost.Contains(state.Name)))
         {

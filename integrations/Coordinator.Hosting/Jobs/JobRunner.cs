@@ -17,9 +17,10 @@ internal sealed class JobRunner(
     : BackgroundService, IHostedLifecycleService
 {
     /// <summary>
-    /// The maximum time that runs get to end after they are canceled. The host's other services then get the same time.
+    /// The maximum time that job runs get to end after they are canceled at shutdown. The same amount of the shutdown
+    /// timeout is then left for the host's other services.
     /// </summary>
-    private static readonly TimeSpan LastPartMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxLastPart = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<JobExecution, Task> _runs = new();
@@ -55,13 +56,13 @@ internal sealed class JobRunner(
         leaders.Begin();
         Stop();
         await StopAsync(cancellationToken);
-        TimeSpan lastPart = shutdownTimeout / 6 < LastPartMax ? shutdownTimeout / 6 : LastPartMax;
+        TimeSpan lastPart = shutdownTimeout / 6 < MaxLastPart ? shutdownTimeout / 6 : MaxLastPart;
         await AwaitRunsAsync(2 * lastPart, cancellationToken);
         foreach (JobExecution run in _runs.Keys)
             run.StopWithInstance(isTimeShort: true);
         await AwaitRunsAsync(lastPart, cancellationToken);
         foreach (JobExecution run in _runs.Keys)
-            run.TellOutlastsHost();
+            run.LogOutlastsHost();
     }
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -75,9 +76,10 @@ internal sealed class JobRunner(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
-        // Leader services might be stopped first and take a long time.
+        // Also stop when the leader services start to stop. The host might stop them before this service, and they can
+        // take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
-        JobFollowers followers = new(time, log, new JobNews(log));
+        JobFollowers followers = new(time, log, new JobEventLogger(log));
         try
         {
             await _started.Task.WaitAsync(_stopping.Token);
@@ -128,7 +130,8 @@ internal sealed class JobRunner(
         _runs[execution] = ended.Task;
         try
         {
-            // A stop between the grant and this point would otherwise be missed.
+            // The host might have started to stop after the run was granted but before it was added to _runs. Stop()
+            // would have missed this run.
             if (_stopping.IsCancellationRequested)
                 execution.StopWithInstance(isTimeShort: false);
             await execution.RunAsync();

@@ -7,9 +7,10 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Campaigns, runs the service while this instance is the leader, and campaigns again. Invariants: the service never
-/// runs twice concurrently in this process. The leadership is resigned only after the service has ended. If the
-/// leadership is lost, the service's token is canceled first.
+/// Campaigns for the leadership, runs the service while this instance is the leader, and campaigns again afterward.
+/// Invariants: the service never runs twice concurrently in this process. The leadership is resigned only after the
+/// service has ended. If the leadership is lost, the service's cancellation token is canceled before another instance
+/// can lead.
 /// </summary>
 internal sealed class LeaderServiceRunner<TService>(
     LeaderState state, CoordinatorClient client, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
@@ -17,8 +18,8 @@ internal sealed class LeaderServiceRunner<TService>(
     where TService : LeaderBackgroundService
 {
     /// <summary>
-    /// With several leaders, standby instances restart their wait after this time, because a semaphore wait of 15
-    /// minutes alerts operators.
+    /// If a service has several leaders, a standby instance restarts its wait for a semaphore permit after this time.
+    /// Otherwise, a wait of 15 minutes would trigger an operator alert.
     /// </summary>
     private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
 
@@ -48,8 +49,8 @@ internal sealed class LeaderServiceRunner<TService>(
     {
         // Cancel all leader services of the process at once instead of one after another.
         using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
-        using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Tell(stopping), null);
-        using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Tell(stopping), null);
+        using CancellationTokenRegistration atHostsEnd = lifetime.ApplicationStopping.UnsafeRegister(_ => Report(stopping), null);
+        using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Report(stopping), null);
         ExponentialBackoff pause = new(_options.RetryDelay, _options.RetryDelayMax);
         try
         {
@@ -81,10 +82,11 @@ internal sealed class LeaderServiceRunner<TService>(
     }
 
     /// <summary>
-    /// Cancels the token without waiting for the service's callbacks, because other services still have to be notified.
+    /// Cancels the service's token without waiting for its cancellation callbacks, because the other leader services
+    /// still have to be notified.
     /// </summary>
-    private void Tell(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
-        told => LeaderLog.FailedToEnd(log, told.Exception!, state.Name),
+    private void Report(CancellationTokenSource stopping) => stopping.CancelAsync().ContinueWith(
+        reported => LeaderLog.FailedToEnd(log, reported.Exception!, state.Name),
         CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
 
     /// <summary>
@@ -122,14 +124,15 @@ internal sealed class LeaderServiceRunner<TService>(
         // This token is canceled before the cluster can elect another leader, even if the service's LostToken callbacks
         // block.
         using CancellationTokenSource over = CancellationTokenSource.CreateLinkedTokenSource(
-            stopping, leadership.LostApart, leadership.ReleaseRequested);
+            stopping, leadership.IsolatedLostToken, leadership.ReleaseRequested);
         using CancellationTokenSource term = CancellationTokenSource.CreateLinkedTokenSource(over.Token);
         await using ITimer overdue = time.CreateTimer(_ => BecomeOverdue(leadership), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         // Callbacks run in reverse order of registration, so this one runs before the service's callbacks, which can
         // block.
         using CancellationTokenRegistration ended =
             over.Token.UnsafeRegister(_ => overdue.Change(_options.StopTimeout, Timeout.InfiniteTimeSpan), null);
-        // After its shutdown timeout, the host disposes the client even if the service is still running.
+        // The host disposes the client after its shutdown timeout even if the service is still running. The leadership
+        // must not be resigned in that case, so let it expire instead.
         leadership.OutlastClient();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
@@ -172,7 +175,8 @@ internal sealed class LeaderServiceRunner<TService>(
         LeaderLog.LeadsNoLonger(log, state.Name, ReasonOf(leadership, stopping));
         return (false, null);
 
-        // The service can observe a loss, a release request or its own handover just before its token is canceled.
+        // Check the leadership's tokens as well. The service can notice a loss, a release request or its own handover
+        // and end just before its own cancellation token is canceled.
         bool IsOver() => term.IsCancellationRequested || leadership.ReleaseRequested.IsCancellationRequested
             || leadership.LostToken.IsCancellationRequested;
     }

@@ -15,7 +15,10 @@ internal sealed class StartupTasks(
 {
     public Task StartingAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: false, cancellationToken);
 
-    /// <summary>Runs the tasks that need the application's own Orleans, which is itself a hosted service.</summary>
+    /// <summary>
+    /// Runs the tasks whose client connects through Orleans grain calls. They cannot run earlier, because Orleans is
+    /// itself started as a hosted service.
+    /// </summary>
     public Task StartAsync(CancellationToken cancellationToken) => RunAsync(areOverGrains: true, cancellationToken);
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -36,7 +39,8 @@ internal sealed class StartupTasks(
             if (areOverGrains && IsBeforeOrleans())
             {
                 throw new InvalidOperationException(
-                    $"Startup task \"{task.Name}\" acquires its lock through Orleans, which would start only after the task. Call AddStartupTask after UseOrleans or UseOrleansClient.");
+                    $"Startup task \"{task.Name}\" acquires its lock through Orleans, which would start only after the task. "
+                    + $"Call AddStartupTask after UseOrleans or UseOrleansClient.");
             }
             await new StartupTaskRunner(task, client, scopes, time, log).RunAsync(cancellationToken);
         }

@@ -5,8 +5,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Testing.Silos;
 
 /// <summary>
-/// A silo with one peer, which is a real replica over in-memory storage that survives crashes. The effects of each
-/// replica turn are executed immediately.
+/// A simulated silo that hosts one peer. The peer is a real replica over in-memory storage that survives simulated
+/// crashes. The replica's writes and messages are executed immediately.
 /// </summary>
 internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
 {
@@ -65,7 +65,7 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
             connection.Flush();
     }
 
-    /// <summary>Runs one replica turn.</summary>
+    /// <summary>Passes all pending inputs to the replica and executes the resulting effects.</summary>
     /// <returns><see langword="false"/> if the silo had nothing to do.</returns>
     public bool TakeTurn(bool isTick)
     {
@@ -86,18 +86,18 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         foreach (Envelope envelope in effects.Send)
             group.Send(this, envelope);
         Store(effects);
-        foreach ((CommandTicket ticket, Contracts.CommandAnswer answer) in effects.Completed)
-            (ticket as CommandCall)?.Answer(answer);
-        foreach ((QueryTicket ticket, Contracts.QueryAnswer answer) in effects.Answered)
-            ((QueryCall)ticket).Answer(answer);
+        foreach ((CommandTicket ticket, Contracts.CommandAnswer response) in effects.Completed)
+            (ticket as CommandCall)?.Response(response);
+        foreach ((QueryTicket ticket, Contracts.QueryAnswer response) in effects.Answered)
+            ((QueryCall)ticket).Response(response);
         foreach ((WatchTicket ticket, Contracts.WatchPage page) in effects.WatchesAnswered)
-            ((WatchCall)ticket).Answer(page);
-        foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer answer) in effects.KeptAlive)
-            ((KeepAliveCall)ticket).Answer(answer);
+            ((WatchCall)ticket).Response(page);
+        foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer response) in effects.KeptAlive)
+            ((KeepAliveCall)ticket).Response(response);
         foreach (Replica.State.EndedSession ended in effects.SessionsEnded)
         {
             foreach (ClientConnection connection in _connections)
-                connection.Tell(ended);
+                connection.Report(ended);
         }
     }
 
@@ -117,8 +117,8 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
         }
         if (effects.SnapshotInForce is { } inForce)
             row.KeepOnly(inForce);
-        if (effects.RecordWitness is { } witness)
-            Post(machine => machine.WitnessRecorded(witness.Mark));
+        if (effects.RecordWitness is { } marker)
+            Post(machine => machine.WitnessRecorded(marker.Mark));
         if (effects.Reactivate is not null || effects.Halted)
             throw new InvalidOperationException($"The replica of {Name} stopped unexpectedly: {Machine!.Detail}");
     }

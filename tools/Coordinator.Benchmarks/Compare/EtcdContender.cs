@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Coordinator.Benchmarks.Compare;
 
-/// <summary>Runs the benchmark rows against a three-member etcd cluster.</summary>
+/// <summary>Runs the benchmarks against a three-member etcd cluster.</summary>
 internal sealed class EtcdContender(EtcdCluster cluster) : IContender
 {
     public string Name => "etcd";
@@ -62,7 +62,8 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 return new Workload(loop => versions[loop].ChangeAsync(), clients);
             case "lease-renew" or "keepalive":
                 List<long> renewed = [];
-                // Grant in batches, because etcd rejects requests while more than 5,000 are waiting to be applied.
+                // Create the leases in batches, because etcd rejects requests while more than 5,000 are waiting to be
+                // applied.
                 foreach (int[] loops in Enumerable.Range(0, row.Loops).Chunk(1_000))
                     renewed.AddRange(await Task.WhenAll(loops.Select(loop => ClientOf(loop).GrantLeaseAsync(cancellationToken))));
                 EtcdKeepAlives[] streams = [.. clients.Select(client => new EtcdKeepAlives(client))];
@@ -85,17 +86,17 @@ internal sealed class EtcdContender(EtcdCluster cluster) : IContender
                 using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = client.Watches.Watch(cancellationToken: ended);
                 for (int i = 0; i < row.Workers / clients.Length; i++)
                     await stream.RequestStream.WriteAsync(new WatchRequest { Create = new WatchRequest.Types.Create { Key = put.Key } }, ended);
-                await foreach (WatchResponse answer in stream.ResponseStream.ReadAllAsync(ended))
+                await foreach (WatchResponse response in stream.ResponseStream.ReadAllAsync(ended))
                 {
-                    if (answer.Canceled)
+                    if (response.Canceled)
                         throw new InvalidOperationException("etcd canceled a watch.");
-                    if (answer.Created || answer.Events.Count > 0)
+                    if (response.Created || response.Events.Count > 0)
                         watchers.Arrive();
                 }
             });
         }
         await watchers.AllArrivedAsync().WaitAsync(cancellationToken);
         return new Workload(
-            _ => watchers.TellAllAsync(async () => await clients[0].Keys.PutAsync(put)), [.. clients, watchers]);
+            _ => watchers.NotifyAllAsync(async () => await clients[0].Keys.PutAsync(put)), [.. clients, watchers]);
     }
 }

@@ -9,11 +9,14 @@ namespace Coordinator.Benchmarks.Compare;
 /// </summary>
 internal static class Machine
 {
-    /// <summary>Returns the reason why the rows cannot be measured on this machine, or an empty string.</summary>
+    /// <summary>
+    /// Returns the reason why the benchmarks cannot run on this machine, or an empty string if they can.
+    /// </summary>
     public static string Problem(IReadOnlyList<Row> rows) =>
         !OperatingSystem.IsLinux() ? "compare requires Linux, because it reads CPU times from /proc."
         : rows.Any(row => !row.Baseline) && !HasEtcd
-            ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
+            ? $"{EtcdCluster.Program} was not found on the PATH. On Debian and Ubuntu, install it with apt-get install etcd-server. "
+                + $"Or select only rows that do not need it: --rows " + string.Join(',', Row.All.Where(row => row.Baseline).Select(row => row.Name).Distinct())
         : "";
 
     public static string Description

@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams and gets the
-/// permissions that it uses from the last role, because an earlier match would be unrealistically cheap.
+/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams. The permissions
+/// that it uses come from the last role in the policy, because matching an earlier role would be unrealistically cheap.
 /// </summary>
 internal static class BenchmarkPolicy
 {
@@ -28,18 +28,18 @@ internal static class BenchmarkPolicy
             new { role = "look", everybody = true },
             new { role = "bench", groups = (string[])["services"] },
         ];
-        using HttpResponseMessage answer = await http.PutAsJsonAsync(new Uri(silo + "/v1/access"), new { roles, bindings }, cancellationToken);
-        await CheckAsync(answer, cancellationToken);
+        using HttpResponseMessage response = await http.PutAsJsonAsync(new Uri(silo + "/v1/access"), new { roles, bindings }, cancellationToken);
+        await CheckAsync(response, cancellationToken);
     }
 
     /// <summary>Creates an access token for the identity.</summary>
     /// <param name="http">A client that sends the operator token.</param>
     public static async Task<string> NewTokenAsync(HttpClient http, string silo, string identity, CancellationToken cancellationToken)
     {
-        using HttpResponseMessage answer = await http.PostAsJsonAsync(
+        using HttpResponseMessage response = await http.PostAsJsonAsync(
             new Uri(silo + "/v1/access/tokens"), new { identity, groups = Groups }, cancellationToken);
-        await CheckAsync(answer, cancellationToken);
-        JsonElement made = await answer.Content.ReadFromJsonAsync<JsonElement>(cancellationToken);
+        await CheckAsync(response, cancellationToken);
+        JsonElement made = await response.Content.ReadFromJsonAsync<JsonElement>(cancellationToken);
         return made.GetProperty("token").GetString()!;
     }
 
@@ -53,9 +53,9 @@ internal static class BenchmarkPolicy
         ],
     };
 
-    private static async Task CheckAsync(HttpResponseMessage answer, CancellationToken cancellationToken)
+    private static async Task CheckAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
-        if (!answer.IsSuccessStatusCode)
-            throw new InvalidOperationException($"{answer.RequestMessage!.RequestUri}: {await answer.Content.ReadAsStringAsync(cancellationToken)}");
+        if (!response.IsSuccessStatusCode)
+            throw new InvalidOperationException($"{response.RequestMessage!.RequestUri}: {await response.Content.ReadAsStringAsync(cancellationToken)}");
     }
 }

@@ -4,8 +4,9 @@ using Coordinator.Client;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// Measures how nine tenants are affected by a tenth that sends 100 times its share, on clusters with and without the
-/// <c>RequestsPerSecond</c> quota. Calm and greedy periods alternate, so that background load affects them equally.
+/// Measures how nine tenants are affected by a tenth tenant that sends 100 times as many requests, on clusters with and
+/// without the <c>RequestsPerSecond</c> quota. Periods with and without that overload alternate, so that background
+/// load affects them equally.
 /// </summary>
 internal static class FairnessBenchmark
 {
@@ -32,8 +33,8 @@ internal static class FairnessBenchmark
     private static async Task RunAsync(bool isOrleans, CancellationToken stopped)
     {
         Console.WriteLine(Machine.Description);
-        using ClusterSecurity free = await ClusterSecurity.MakeAsync(isEncrypted: false, asksWhoCalls: true);
-        using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, asksWhoCalls: true, QuotaPerSecond);
+        using ClusterSecurity free = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true);
+        using ClusterSecurity limited = await ClusterSecurity.MakeAsync(isEncrypted: false, requiresAuthentication: true, QuotaPerSecond);
         await using SiloCluster without = await SiloCluster.StartAsync(isOrleans, free, stopped);
         await using SiloCluster with = await SiloCluster.StartAsync(isOrleans, limited, stopped);
         Side[] sides = [await Side.OpenAsync("no quota", without, stopped), await Side.OpenAsync($"{QuotaPerSecond}/s per tenant", with, stopped)];
@@ -50,15 +51,19 @@ internal static class FairnessBenchmark
                 for (int turn = 0; turn < sides.Length; turn++)
                 {
                     int i = (round + turn) % sides.Length;
-                    // Alternate the order, because the second run inherits the database state of the first.
+                    // Alternate whether the normal or the overloaded period runs first, because the second period is
+                    // affected by the database activity of the first.
                     bool isCalmFirst = round / sides.Length % 2 == 0;
                     Slices first = await sides[i].MeasureAsync(!isCalmFirst, stopped), second = await sides[i].MeasureAsync(isCalmFirst, stopped);
                     rounds[i].Add(isCalmFirst ? (first, second) : (second, first));
                 }
             }
             Console.WriteLine(
-                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");
-            Console.WriteLine($"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"ratio: p50",11}{"p99",6} {"greedy: served/s",21}{"rejected/s",11}");
+                $"{(isOrleans ? "Orleans" : "cluster")} host, {Tenants - 1} tenants with {SharePerSecond} puts per second each, "
+                + $"and one tenant with the same rate or {GreedyTimes} times that rate; medians of {Rounds} rounds");
+            Console.WriteLine(
+                $"{"",-18}{"calm: p50 ms",14}{"p99 ms",8} {"greedy: p50 ms",16}{"p99 ms",8} {"ratio: p50",11}{"p99",6} "
+                + $"{"greedy: served/s",21}{"rejected/s",11}");
             for (int i = 0; i < sides.Length; i++)
                 Console.WriteLine(Line(sides[i].Name, rounds[i]));
         }
@@ -75,13 +80,14 @@ internal static class FairnessBenchmark
         return $"{name,-18}{Median(one => one.Calm.P50Ms),14:F1}{Median(one => one.Calm.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms),16:F1}{Median(one => one.Greedy.P99Ms),8:F1} "
             + $"{Median(one => one.Greedy.P50Ms / one.Calm.P50Ms),11:F2}{Median(one => one.Greedy.P99Ms / one.Calm.P99Ms),6:F2} "
-            + $"{Median(one => one.Greedy.ServedPerSecond),21:F0}{Median(one => one.Greedy.RefusedPerSecond),10:F0}";
+            + $"{Median(one => one.Greedy.ServedPerSecond),21:F0}{Median(one => one.Greedy.RejectedPerSecond),10:F0}";
     }
 
     /// <summary>
-    /// The latency of the nine normal tenants, and the served and rejected request rates of the tenth.
+    /// The results of one measurement period: the latency of the nine normal tenants, and the rates at which the
+    /// requests of the tenth tenant were served and rejected.
     /// </summary>
-    private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RefusedPerSecond);
+    private sealed record Slices(double P50Ms, double P99Ms, double ServedPerSecond, double RejectedPerSecond);
 
     private sealed class Side(string name, SiloCluster cluster, CoordinatorClient[] tenants, GreedyTenant greedy) : IAsyncDisposable
     {
@@ -108,11 +114,11 @@ internal static class FairnessBenchmark
             Task<(int Served, int Refused)> asking = greedy.AskAsync(SharePerSecond * (isGreedy ? GreedyTimes : 1), ended.Token);
             double[][] waits = await Task.WhenAll(tenants.Select((client, tenant) => Pace.RunAsync(
                 SharePerSecond, (double)tenant / tenants.Length, () => client.Configuration.PutAsync($"bench/fairness/{tenant}", _value), ended.Token)));
-            (int served, int refused) = await asking;
+            (int served, int rejected) = await asking;
             stopped.ThrowIfCancellationRequested();
             double[] sorted = [.. waits.SelectMany(one => one).Order()];
             return new Slices(
-                sorted[sorted.Length / 2], sorted[(int)(sorted.Length * 0.99)], served / Slice.TotalSeconds, refused / Slice.TotalSeconds);
+                sorted[sorted.Length / 2], sorted[(int)(sorted.Length * 0.99)], served / Slice.TotalSeconds, rejected / Slice.TotalSeconds);
         }
 
         public async ValueTask DisposeAsync()

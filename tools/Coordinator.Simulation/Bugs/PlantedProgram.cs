@@ -3,11 +3,11 @@ using Coordinator.Simulation.Running;
 
 namespace Coordinator.Simulation.Bugs;
 
-/// <summary>
-/// The simulator with a planted bug. For a source change, the affected code is recompiled and loaded in a separate
-/// context. That context has its own copies of the repository's types, so only base class library types can cross the
-/// boundary.
-/// </summary>
+/// <summary>A build of the simulator that contains a deliberately planted bug.</summary>
+/// <remarks>
+/// For a source change, the affected code is recompiled and loaded into a separate assembly load context. That context
+/// has its own copies of the repository's types, so only base class library types can be passed to and from it.
+/// </remarks>
 internal sealed class PlantedProgram
 {
     private readonly PlantedBug _bug;
@@ -26,7 +26,7 @@ internal sealed class PlantedProgram
     public static PlantedProgram With(PlantedBug bug) => new(bug);
 
     /// <summary>Returns whether the running code already contains the bug, or the bug needs no source change.</summary>
-    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.NameOfOwn() == bug.Name;
+    public static bool Is(PlantedBug bug) => bug.Changes.Count == 0 || PlantedAssemblies.CurrentContextName() == bug.Name;
 
     public int Run(string[] arguments, TextWriter output, TextWriter errors) => Its(CommandLine.Run)(arguments, output, errors);
 
@@ -34,7 +34,9 @@ internal sealed class PlantedProgram
     public (ulong? Seed, string Invariant) Hunt(long limit) =>
         Its(HuntHere)(_bug.Name, _bug.Seed, [.. _bug.NoticedBy], _bug.IsJudgedByHistoriesAlone, limit);
 
-    /// <summary>Returns the equivalent of a static method in the context that contains the bug.</summary>
+    /// <summary>
+    /// Returns a delegate for the same static method in the assembly load context that contains the planted bug.
+    /// </summary>
     public T Its<T>(T method)
         where T : Delegate
     {

@@ -11,10 +11,11 @@ internal sealed class ElectionWatch(SimulatedClient client, string election, lon
     public string Election { get; } = election;
 
     /// <summary>
-    /// The index that was known to be complete when the watch began, and later the index of the last reported change.
+    /// The log index that the next notification must not precede. It starts as the highest index that was known to be
+    /// applied when the watch began, and is then the index of the last reported change.
     /// </summary>
     public long SeenIndex { get; set; } = floorIndex;
 
     /// <summary>The last reported state, or <see langword="null"/> if none has been reported.</summary>
-    public ElectionState? Told { get; set; }
+    public ElectionState? Reported { get; set; }
 }

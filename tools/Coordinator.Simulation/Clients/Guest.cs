@@ -6,21 +6,24 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client whose permissions change over time. It uses configuration, watches, a session with locks, and leases,
-/// whether or not it is allowed to.
+/// A simulated client whose permissions change over time. It uses configuration, watches, locks and leases, whether or
+/// not it is allowed to.
 /// </summary>
 /// <remarks>
-/// Only guests use these names. Some requests are repeated later, as by a client that missed the response (rule 14).
-/// The responses are checked at the replicas.
+/// Only guests use the names under "guest/". A guest repeats some requests later, like a client that missed the
+/// response (safety rule 14). The invariants check the responses at the replicas.
 /// </remarks>
 internal sealed class Guest(World world, Identity identity, Prng random)
 {
-    /// <summary>The prefixes for which permissions are granted. All names start with the first one.</summary>
+    /// <summary>
+    /// The name prefixes for which guests are granted permissions. Every name that a guest uses starts with the first
+    /// prefix.
+    /// </summary>
     public static readonly string[] Prefixes = ["guest/", "guest/0/", "guest/1/", "guest/1/0"];
 
     private const long PauseUs = 150_000;
-    private const long PatienceUs = 5_000_000;
-    private const int RepeatableMax = 8;
+    private const long TimeoutUs = 5_000_000;
+    private const int MaxRepeatable = 8;
 
     private readonly Queue<Command> _repeatable = new();
     private (string Name, long Id) _lease = ("", 0);
@@ -48,7 +51,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     {
         if (_hasLeft)
             return;
-        // Before the first policy, a guest would be no different from the other clients.
+        // Wait until an access policy exists. Without one, a guest would be no different from the other clients.
         if (world.Invariants.Rights.HasPolicy)
             Act();
         ActLater();
@@ -59,7 +62,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         if (SessionId == 0)
             OpenSession();
         else
-            AnyProcess()?.KeepAlive(SessionId, (_, answer) => KeptAlive(answer), identity);
+            AnyProcess()?.KeepAlive(SessionId, (_, response) => KeptAlive(response), identity);
         switch (random.Below(10))
         {
             case 0 when _repeatable.Count > 0:
@@ -91,15 +94,15 @@ internal sealed class Guest(World world, Identity identity, Prng random)
 
     private void OpenSession() => Ask(
         new Command { CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(random.Bytes(16)), TtlUs = random.Between(1_000, 5_000) * 1_000 } },
-        answer =>
+        response =>
         {
-            if (answer.Result.Error == ErrorCode.Ok)
-                (SessionId, _lastRequest) = (answer.Result.SessionId, 0);
+            if (response.Result.Error == ErrorCode.Ok)
+                (SessionId, _lastRequest) = (response.Result.SessionId, 0);
         });
 
-    private void KeptAlive(KeepAliveAnswer answer)
+    private void KeptAlive(KeepAliveAnswer response)
     {
-        if (answer.SessionId == SessionId && answer.Error is ErrorCode.SessionNotFound or ErrorCode.PermissionDenied)
+        if (response.SessionId == SessionId && response.Error is ErrorCode.SessionNotFound or ErrorCode.PermissionDenied)
             SessionId = 0;
     }
 
@@ -128,7 +131,8 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private void AskInSession(Command command)
     {
         command.SessionId = SessionId;
-        // Send no request ID in another guest's session, because that would consume the other guest's IDs.
+        // Occasionally try to use another guest's session. Send no request ID in that case, because it would use up one
+        // of the other guest's IDs.
         if (random.Chance(0.1) && world.Access!.AnySession(random) is not 0 and var session && session != SessionId)
         {
             command.SessionId = session;
@@ -137,7 +141,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         {
             command.RequestId = ++_lastRequest;
             _repeatable.Enqueue(command);
-            if (_repeatable.Count > RepeatableMax)
+            if (_repeatable.Count > MaxRepeatable)
                 _repeatable.Dequeue();
         }
         Ask(command);
@@ -153,10 +157,10 @@ internal sealed class Guest(World world, Identity identity, Prng random)
             return;
         }
         string name = AnyName();
-        Ask(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = random.Between(600, 5_000) * 1_000 } }, answer =>
+        Ask(new Command { AcquireLease = new AcquireLease { Name = name, TtlUs = random.Between(600, 5_000) * 1_000 } }, response =>
         {
-            if (answer.Result.Outcome == Outcome.Granted)
-                _lease = (name, answer.Result.Token);
+            if (response.Result.Outcome == Outcome.Granted)
+                _lease = (name, response.Result.Token);
         });
     }
 
@@ -173,13 +177,16 @@ internal sealed class Guest(World world, Identity identity, Prng random)
         AnyProcess()?.Submit(query, (_, _) => { });
     }
 
-    private void Ask(Command command, Action<CommandAnswer>? answered = null)
+    private void Ask(Command command, Action<CommandAnswer>? responded = null)
     {
         (command.Identity, command.Caller) = (identity, identity.Name);
-        AnyProcess()?.Submit(command, (_, answer) => answered?.Invoke(answer));
+        AnyProcess()?.Submit(command, (_, response) => responded?.Invoke(response));
     }
 
-    /// <summary>Requests watch pages in a loop from any replica, for either keys or a session's grants.</summary>
+    /// <summary>
+    /// Repeatedly requests the next batch of watch events from a random replica. Each request watches either a key
+    /// prefix or a session's grants.
+    /// </summary>
     private void Watch()
     {
         if (_hasLeft)
@@ -198,7 +205,7 @@ internal sealed class Guest(World world, Identity identity, Prng random)
             _asks++;
             world.Events.After(random.Skewed(1_000, 500_000), Watch);
         });
-        world.Events.After(PatienceUs, () =>
+        world.Events.After(TimeoutUs, () =>
         {
             if (ask == _asks)
                 Watch();

@@ -5,10 +5,13 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Uses all kinds of grants on dedicated names: shared, multi-resource, upgraded, reentrant, time-limited, delayed and
-/// force-released locks, as well as semaphores, elections and leases. These are checked against the log instead of the
-/// client's view.
+/// The part of the simulated client that uses semaphores, elections, leases and all lock variants: shared,
+/// multi-resource, upgraded, reentrant, time-limited, delayed and force-released.
 /// </summary>
+/// <remarks>
+/// These grants use their own names, and are checked against the log instead of against what the client believes it
+/// holds.
+/// </remarks>
 internal sealed partial class PlainClient
 {
     private readonly List<OtherHolding> _others = [];
@@ -87,11 +90,11 @@ internal sealed partial class PlainClient
     }
 
     private void AcquireOther(ClientSession session, AcquireLock acquire) =>
-        AskToAcquire(session, acquire, answer => AcquiredOther(session, acquire, answer));
+        AskToAcquire(session, acquire, response => AcquiredOther(session, acquire, response));
 
-    private void AcquiredOther(ClientSession session, AcquireLock acquire, CommandAnswer? answer)
+    private void AcquiredOther(ClientSession session, AcquireLock acquire, CommandAnswer? response)
     {
-        if (answer is not { Result: { Outcome: Outcome.Granted } result } || !session.IsAlive(Clock))
+        if (response is not { Result: { Outcome: Outcome.Granted } result } || !session.IsAlive(Clock))
             return;
         if (acquire is { Upgrade: true, Upgradeable: false })
             _others.RemoveAll(held => held.Session == session && held.Kind == HoldingKind.Lock && held.Name == acquire.Name);
@@ -125,7 +128,14 @@ internal sealed partial class PlainClient
         if (dice == 0)
             AcquireOther(session, new AcquireLock { Name = held.Name, Upgrade = true, WaitUs = random.Skewed(10_000, 2_000_000) });
         else if (dice < 4)
-            AcquireOther(session, new AcquireLock { Name = held.Name, Shared = true, Reentrant = true, OwnEnd = random.Chance(0.5), MaxHoldUs = random.Chance(0.5) ? random.Between(100, 3_000) * 1_000 : 0 });
+            AcquireOther(session, new AcquireLock
+            {
+                Name = held.Name,
+                Shared = true,
+                Reentrant = true,
+                OwnEnd = random.Chance(0.5),
+                MaxHoldUs = random.Chance(0.5) ? random.Between(100, 3_000) * 1_000 : 0,
+            });
         else
             AskInSession(session, new Command { DowngradeLock = new DowngradeLock { Name = held.Name } }, Count(Happening.Downgraded));
     }
@@ -154,14 +164,14 @@ internal sealed partial class PlainClient
             Nonce = ByteString.CopyFrom(random.Bytes(16)),
             LockDelayUs = random.Chance(0.3) ? random.Between(100, 2_000) * 1_000 : 0,
         };
-        AskAboutLease(new Command { AcquireLease = acquire }, answer =>
+        AskAboutLease(new Command { AcquireLease = acquire }, response =>
         {
-            if (answer is { Result.Outcome: Outcome.Granted })
-                KeepLease(acquire, answer.Result.Token, renewals: random.Below(4));
+            if (response is { Result.Outcome: Outcome.Granted })
+                KeepLease(acquire, response.Result.Token, renewals: random.Below(4));
         });
     }
 
-    // The nonce or the lease ID makes a retry safe.
+    // A lease request needs no session to be retried safely, because its nonce or lease ID identifies it.
     private void AskAboutLease(Command command, Action<CommandAnswer?> done) =>
         Ask(new ClientRequest(command) { FirstSent = Now, Commanded = done });
 
@@ -177,10 +187,10 @@ internal sealed partial class PlainClient
 
     private void RenewLease(AcquireLease acquire, long leaseId, int renewals) => AskAboutLease(
         new Command { RenewLease = new RenewLease { Name = acquire.Name, LeaseId = leaseId } },
-        answer =>
+        response =>
         {
-            Count(Happening.LeaseRenewed)(answer);
-            if (answer is { Result.Error: ErrorCode.Ok })
+            Count(Happening.LeaseRenewed)(response);
+            if (response is { Result.Error: ErrorCode.Ok })
                 KeepLease(acquire, leaseId, renewals - 1);
         });
 

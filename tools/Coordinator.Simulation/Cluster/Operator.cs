@@ -12,8 +12,11 @@ namespace Coordinator.Simulation.Cluster;
 /// </remarks>
 internal sealed class Operator(World world, Prng random)
 {
-    /// <summary>The time after which a peer that has not responded is considered dead.</summary>
-    private const long PatienceUs = 15_000_000;
+    /// <summary>
+    /// The time after which the operator assumes that the leader will not respond, and sends the membership change
+    /// again.
+    /// </summary>
+    private const long TimeoutUs = 15_000_000;
 
     private readonly List<SimulatedPeer> _leaving = [];
     private PeerPlan? _plan;
@@ -44,8 +47,8 @@ internal sealed class Operator(World world, Prng random)
 
     private void Change()
     {
-        // Wait until every rollback is detected, because a removed peer takes its record of the others' storage with
-        // it.
+        // Do not change the membership while a database rollback is still undetected. A removed peer could be the only
+        // one that has seen the lost writes.
         if (!IsIdle || Membership.ConfState.VotersOutgoing.Count > 0 || world.Peers.Exists(peer => peer is { IsOld: true, IsFound: false }))
             return;
         _plan = PeerPlan.Draw(world, random);
@@ -70,12 +73,12 @@ internal sealed class Operator(World world, Prng random)
         }
         int attempt = _tries;
         var command = new Command { ChangePeers = _plan!.Change };
-        leader.Submit(command, (_, answer) =>
+        leader.Submit(command, (_, response) =>
         {
             if (_plan is not null && attempt == _tries)
-                Answered(answer);
+                Responded(response);
         });
-        world.Events.After(PatienceUs, () =>
+        world.Events.After(TimeoutUs, () =>
         {
             if (_plan is null || attempt != _tries)
                 return;
@@ -94,16 +97,16 @@ internal sealed class Operator(World world, Prng random)
         });
     }
 
-    private void Answered(CommandAnswer answer)
+    private void Responded(CommandAnswer response)
     {
-        world.Trace.Add($"operator: {answer.Result.Error} {answer.Message}");
-        switch (answer.Result.Error)
+        world.Trace.Add($"operator: {response.Result.Error} {response.Message}");
+        switch (response.Result.Error)
         {
             case ErrorCode.Ok:
                 Done();
                 return;
             case ErrorCode.PeerChangeRefused or ErrorCode.PeerNotFound or ErrorCode.InvalidRequest:
-                throw new InvariantViolation("no unjustified rejection", $"{_plan!.Change} at {Membership.ConfState}: {answer.Message}");
+                throw new InvariantViolation("no unjustified rejection", $"{_plan!.Change} at {Membership.ConfState}: {response.Message}");
             case ErrorCode.OutcomeUnknown:
                 _mayHaveHappened = true;
                 break;
@@ -144,8 +147,9 @@ internal sealed class Operator(World world, Prng random)
     }
 
     /// <summary>
-    /// Retires the removed peers once a quorum of the new voters has stored the change as committed. Until then, a
-    /// voter that restarts may not know about the change and may still need the old voter.
+    /// Shuts down the removed peers once a quorum of the new voters has stored the membership change as committed.
+    /// Until then, a voter that restarts may not know about the change and may still need a removed voter for its
+    /// quorum.
     /// </summary>
     private void Settle()
     {

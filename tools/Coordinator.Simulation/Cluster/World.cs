@@ -59,8 +59,8 @@ internal sealed class World
     public SiloLinks? Links { get; set; }
 
     /// <summary>
-    /// Whether old and new processes communicate only among themselves, as when two halves of a hosting cluster each
-    /// consider the other dead.
+    /// Whether each peer's old process talks only to other old processes, and its new process only to other new ones.
+    /// This simulates a split hosting cluster in which each half considers the other dead.
     /// </summary>
     public bool IsSplitByAge { get; set; }
 
@@ -82,7 +82,7 @@ internal sealed class World
         .MaxBy(peer => peer.Newest!.Machine!.Raft.Term);
 
     /// <summary>Whether the network has room for another peer.</summary>
-    public bool HasPlace => Peers.Count < Scenario.PeersMax;
+    public bool HasPlace => Peers.Count < Scenario.MaxPeers;
 
     /// <summary>
     /// Returns whether a peer is a member with intact storage. Such a peer must be fully caught up at the end of the
@@ -90,5 +90,5 @@ internal sealed class World
     /// </summary>
     public bool IsSound(SimulatedPeer peer) => !peer.IsLost && Invariants.Membership.ConfState.Contains(peer.Id);
 
-    public int PlaceOfClient(int client) => Scenario.PeersMax + client;
+    public int PlaceOfClient(int client) => Scenario.MaxPeers + client;
 }

@@ -3,11 +3,12 @@ namespace Coordinator.Simulation.Engine;
 /// <summary>The virtual clock, in microseconds, and the queue of future events.</summary>
 /// <remarks>
 /// Time never moves backward, and events with the same time run in the order in which they were scheduled. The number
-/// of events per second is limited, because peers that respond to each other endlessly would keep a run from finishing.
+/// of events per virtual second is limited, because peers that respond to each other endlessly would keep a run from
+/// finishing.
 /// </remarks>
 internal sealed class EventQueue
 {
-    private const long EventsPerSecondMax = 500_000;
+    private const long MaxEventsPerSecond = 500_000;
 
     private readonly PriorityQueue<Action, Moment> _events = new();
     private long _sequence;
@@ -48,7 +49,7 @@ internal sealed class EventQueue
         long second = NowUs / 1_000_000;
         if (second != _second)
             (_second, _executedBefore) = (second, Executed);
-        if (Executed - _executedBefore > EventsPerSecondMax)
-            throw new InvariantViolation("traffic is bounded", $"more than {EventsPerSecondMax} events in second {second}");
+        if (Executed - _executedBefore > MaxEventsPerSecond)
+            throw new InvariantViolation("traffic is bounded", $"more than {MaxEventsPerSecond} events in second {second}");
     }
 }

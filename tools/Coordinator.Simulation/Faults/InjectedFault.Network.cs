@@ -45,8 +45,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Blocks all peer messages to the leader, but not from it. Its successor can commit its proposals after it has
-    /// timed them out.
+    /// Blocks all messages from other peers to the leader, while the leader's own messages still arrive. The next
+    /// leader can then commit proposals that the old leader has already reported as timed out.
     /// </summary>
     private void Deafen(SimulatedPeer leader, long durationUs)
     {
@@ -100,7 +100,7 @@ internal sealed partial class InjectedFault
         for (int other = 0; other < network.Places; other++)
         {
             if (other != silo && (isOfAll || random.Chance(0.5)))
-                network.Refuse(silo, other, durationUs);
+                network.Reject(silo, other, durationUs);
         }
     }
 

@@ -18,7 +18,7 @@ internal sealed partial class InjectedFault(World world, Prng random)
     /// <summary>
     /// Injects the fault. Returns <see langword="false"/> and changes nothing if there is no suitable target.
     /// </summary>
-    public bool TryHappen(FaultKind kind) => kind switch
+    public bool TryInject(FaultKind kind) => kind switch
     {
         FaultKind.CrashAtOnce or FaultKind.CrashBetweenEffects or FaultKind.LongOutage or FaultKind.RollingRestart
             or FaultKind.Pause or FaultKind.Suspend or FaultKind.ClockJumpBack or FaultKind.ClockJumpAhead
@@ -45,8 +45,8 @@ internal sealed partial class InjectedFault(World world, Prng random)
     private SimulatedPeer? LeadingPeer() => world.Peers.Find(peer => peer.Processes.Exists(process => process.IsLeader));
 
     /// <summary>
-    /// Returns a duration that is usually short, because a fault gains nothing from lasting much longer than an
-    /// election.
+    /// Returns a random fault duration that is usually short, because a fault that lasts much longer than an election
+    /// tests nothing new.
     /// </summary>
     private long Duration() => random.Skewed(20_000, 12_000_000);
 }

@@ -28,18 +28,18 @@ internal sealed class ConfigHistory(EventQueue events)
             _requests.Sent(client, query, new ConfigInput.Get(get.Key));
     }
 
-    public void Answered(Command command, CommandResult result)
+    public void Responded(Command command, CommandResult result)
     {
         if (InputOf(command) is { } input && KeyFamilies.IsChangedAlone(input.Key) && OutputOf(input, result) is { } output)
-            _requests.Answered(command, output);
+            _requests.Responded(command, output);
     }
 
-    public void Answered(Query query, QueryAnswer answer)
+    public void Responded(Query query, QueryAnswer response)
     {
         if (query is not { GetConfig: { Revision: 0 } get } || !KeyFamilies.IsChangedAlone(get.Key))
             return;
-        if (FoundBy(answer) is { } output)
-            _requests.Answered(query, output);
+        if (FoundBy(response) is { } output)
+            _requests.Responded(query, output);
     }
 
     public void NeverExecuted(Command command) => _requests.HadNoEffect(command);
@@ -67,7 +67,8 @@ internal sealed class ConfigHistory(EventQueue events)
     };
 
     /// <summary>
-    /// Converts a transaction if it has one key, one equality comparison and at most one operation per branch.
+    /// Converts a transaction to an operation of the linearizability model. Returns <see langword="null"/> unless the
+    /// transaction has one key, one equality comparison and at most one operation per branch.
     /// </summary>
     private static ConfigInput.Transact? InputOf(Transaction transaction)
     {
@@ -93,7 +94,10 @@ internal sealed class ConfigHistory(EventQueue events)
         _ => null,
     };
 
-    /// <summary>Converts a result, or returns <see langword="null"/> if it reveals nothing about the key.</summary>
+    /// <summary>
+    /// Converts a command result to an output of the linearizability model, or returns <see langword="null"/> if the
+    /// result reveals nothing about the key.
+    /// </summary>
     private static ConfigOutput? OutputOf(ConfigInput input, CommandResult result) => (input, result.Error) switch
     {
         (_, ErrorCode.ConditionFailed) => new ConfigOutput.Differed(),
@@ -107,8 +111,9 @@ internal sealed class ConfigHistory(EventQueue events)
     private static ConfigOutput.Transacted OutputOf(ConfigInput.Transact transaction, CommandResult result)
     {
         bool isThen = result.Outcome == Outcome.Done;
-        // The response to a retry contains only the branch and the revision.
-        ConfigOutput? told = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
+        // The response to a retried transaction reports only which branch ran and the revision, so the operation's own
+        // result can be unknown.
+        ConfigOutput? reported = ((isThen ? transaction.Then : transaction.Else), result.Operations) switch
         {
             (ConfigAction.Get, [{ Entry: { } entry }]) => FoundIn(entry),
             (ConfigAction.Get, [_]) => new ConfigOutput.NotFound(),
@@ -117,10 +122,10 @@ internal sealed class ConfigHistory(EventQueue events)
             (ConfigAction.Delete, [_]) => new ConfigOutput.Deleted(result.Revision),
             _ => null,
         };
-        return new ConfigOutput.Transacted(isThen, result.Revision, told);
+        return new ConfigOutput.Transacted(isThen, result.Revision, reported);
     }
 
-    private static ConfigOutput? FoundBy(QueryAnswer answer) => answer switch
+    private static ConfigOutput? FoundBy(QueryAnswer response) => response switch
     {
         { Error: ErrorCode.KeyNotFound } => new ConfigOutput.NotFound(),
         { Error: ErrorCode.Ok, Entries: [{ } entry] } => FoundIn(entry),
@@ -129,6 +134,8 @@ internal sealed class ConfigHistory(EventQueue events)
 
     private static ConfigOutput.Found FoundIn(ConfigEntry entry) => new(TextOf(entry.Value), entry.Version, entry.ModifyRevision);
 
-    /// <summary>Returns a value without its padding.</summary>
+    /// <summary>
+    /// Returns a written value as text, without the trailing 'x' characters that the clients add as padding.
+    /// </summary>
     private static string TextOf(ByteString value) => value.ToStringUtf8().TrimEnd('x');
 }

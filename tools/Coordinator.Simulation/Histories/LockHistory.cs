@@ -5,8 +5,9 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Simulation.Histories;
 
 /// <summary>
-/// Records the clients' lock operations as the clients observed them. These are acquires, releases, reads, withdrawals
-/// caused by cancellations, and a session end for each lock that the session requested.
+/// Records the lock operations as the clients observed them, for the linearizability check. The operations are acquire,
+/// release, read, withdraw (a cancellation that releases a grant) and the end of a session, which is recorded once for
+/// each lock that the session requested.
 /// </summary>
 internal sealed class LockHistory(EventQueue events)
 {
@@ -48,22 +49,23 @@ internal sealed class LockHistory(EventQueue events)
         }
     }
 
-    public void Answered(Command command, CommandResult result)
+    public void Responded(Command command, CommandResult result)
     {
         switch (command.OperationCase)
         {
             case Command.OperationOneofCase.AcquireLock when IsPlain(command.AcquireLock.Kind, command.AcquireLock.Name):
                 AcquireEnded(_asked[(command.SessionId, command.RequestId)], result);
                 break;
-            // A cancellation reports how its acquire ended, unless it found neither a wait nor a grant.
+            // The response to a cancellation reports how the canceled acquire request ended, unless that request was
+            // neither waiting nor granted.
             case Command.OperationOneofCase.CancelWait when result.Error == ErrorCode.Ok && FindAsked(command) is { } asked:
                 AcquireEnded(asked, result);
                 break;
             case Command.OperationOneofCase.ReleaseLock when result.Outcome == Outcome.Released:
-                _requests.Answered(command, new LockOutput.Released(result.Token));
+                _requests.Responded(command, new LockOutput.Released(result.Token));
                 break;
             case Command.OperationOneofCase.ReleaseLock when result.Error == ErrorCode.LockNotHeld:
-                _requests.Answered(command, new LockOutput.NotHeld());
+                _requests.Responded(command, new LockOutput.NotHeld());
                 break;
             case Command.OperationOneofCase.EndSession when result.Error == ErrorCode.Ok:
                 SessionHasEnded(command.SessionId);
@@ -71,14 +73,14 @@ internal sealed class LockHistory(EventQueue events)
         }
     }
 
-    public void Answered(Query query, QueryAnswer answer)
+    public void Responded(Query query, QueryAnswer response)
     {
         if (query.QueryCase != Query.QueryOneofCase.GetLock)
             return;
-        if (answer.Error == ErrorCode.LockNotFound)
-            _requests.Answered(query, new LockOutput.Free());
-        else if (answer is { Error: ErrorCode.Ok, Locks: [{ Holders: [{ } holder, ..] }] })
-            _requests.Answered(query, new LockOutput.Holder(holder.SessionId, holder.Token));
+        if (response.Error == ErrorCode.LockNotFound)
+            _requests.Responded(query, new LockOutput.Free());
+        else if (response is { Error: ErrorCode.Ok, Locks: [{ Holders: [{ } holder, ..] }] })
+            _requests.Responded(query, new LockOutput.Holder(holder.SessionId, holder.Token));
     }
 
     public void SessionMayEnd(long session) => SessionOf(session).MayEnd(_requests);
@@ -90,24 +92,26 @@ internal sealed class LockHistory(EventQueue events)
         switch (result.Outcome)
         {
             case Outcome.Granted:
-                _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.Granted(result.Token));
                 break;
             case Outcome.NotAcquired:
-                _requests.Answered(asked.Acquire, new LockOutput.NotAcquired());
+                _requests.Responded(asked.Acquire, new LockOutput.NotAcquired());
                 break;
-            // A token means that the lock was granted first and the withdrawal released it.
+            // A fencing token in the result means that the lock was granted first, and the cancellation then released
+            // it.
             case Outcome.Cancelled when result.Token != 0:
-                _requests.Answered(asked.Acquire, new LockOutput.Granted(result.Token));
-                _requests.Answered(asked.Withdrawal, new LockOutput.Released(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.Granted(result.Token));
+                _requests.Responded(asked.Withdrawal, new LockOutput.Released(result.Token));
                 break;
             case Outcome.Cancelled:
                 _requests.HadNoEffect(asked.Acquire);
                 _requests.HadNoEffect(asked.Withdrawal);
                 break;
             case Outcome.None when result is { Error: ErrorCode.LockAlreadyHeld, Token: not 0 }:
-                _requests.Answered(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
+                _requests.Responded(asked.Acquire, new LockOutput.AlreadyHeld(result.Token));
                 break;
-            // Without a token, the session was only waiting for the lock in another request.
+            // The request was rejected without observing the lock's holder. For `LockAlreadyHeld` without a token, the
+            // session was only waiting for the lock in another request.
             case Outcome.None when result.Error is ErrorCode.LockAlreadyHeld or ErrorCode.TooManyWaiters or ErrorCode.TooManyHoldings:
                 _requests.HadNoEffect(asked.Acquire);
                 break;
@@ -128,8 +132,10 @@ internal sealed class LockHistory(EventQueue events)
         return found;
     }
 
+    /// <summary>An acquire request that a client has sent.</summary>
     /// <param name="Acquire">
-    /// The command that identifies the acquire. All of its cancellations share one separate withdrawal operation.
+    /// The command that identifies the request. All cancellations of the request are recorded as one separate
+    /// operation, which <c>Withdrawal</c> identifies.
     /// </param>
     private sealed record AskedLock(string Name, Command Acquire)
     {

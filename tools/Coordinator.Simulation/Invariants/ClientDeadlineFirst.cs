@@ -5,7 +5,7 @@ using Coordinator.Simulation.Engine;
 
 namespace Coordinator.Simulation.Invariants;
 
-/// <summary>Checks that a client's own deadline has passed by the time its session expires (rule 13).</summary>
+/// <summary>Checks that a client's own deadline has passed by the time its session expires (safety rule 13).</summary>
 internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 {
     private readonly Dictionary<long, SessionBelief> _sessions = [];
@@ -13,7 +13,7 @@ internal sealed class ClientDeadlineFirst(EventQueue events) : Invariant
 
     protected override string Name => "the client's deadline comes first";
 
-    public override void SessionAnswered(SessionBelief session, long sentUs) =>
+    public override void SessionCompleted(SessionBelief session, long sentUs) =>
         _sessions[session.Id] = session;
 
     public override void Committed(PeerProcess process, CommittedEntry entry)

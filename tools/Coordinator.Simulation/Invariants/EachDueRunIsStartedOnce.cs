@@ -7,11 +7,13 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each due run of a job is started once, and again only as its holder or an operator requested.
+/// Checks that each due run of a job is started once, and is started again only if its holder or an operator requested
+/// that.
 /// </summary>
 /// <remarks>
-/// Runs do not overlap, use the current schedule, and never start before a silo's clock has reached their time. No
-/// other start is rejected, and a job's followers are notified of changes immediately.
+/// Runs must not overlap, must use the current schedule, and must not start before some silo's clock has reached their
+/// due time. A start that meets these conditions must not be rejected. The sessions that registered a job must be
+/// notified of its changes immediately.
 /// </remarks>
 internal sealed class EachDueRunIsStartedOnce : Invariant
 {
@@ -42,7 +44,8 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
         if (isExecuted && command!.AcquireLock?.Run is { } run && entry.Result.Outcome == Outcome.Granted)
         {
             Require(
-                run.DueUnixMs <= _world().Jobs!.LatestClockMs || _jobs.All.Any(job => job.Run is { Token: var token, IsAskedFor: true } && token == entry.Index),
+                run.DueUnixMs <= _world().Jobs!.LatestClockMs
+                    || _jobs.All.Any(job => job.Run is { Token: var token, IsAskedFor: true } && token == entry.Index),
                 () => $"entry {entry.Index} starts a run whose due time no silo's clock has reached: {command}");
         }
         if (process.Owner.IsAltered)
@@ -58,7 +61,7 @@ internal sealed class EachDueRunIsStartedOnce : Invariant
             if (ticket.Watch.Jobs is not { SeenIndex: > 0 } observed || page.Error != ErrorCode.Ok || page.Jobs.Count > 0)
                 continue;
             Require(
-                JobQueries.Changes(process.Machine!.State, observed, nowUs: 0, bytesMax: 1) is null,
+                JobQueries.Changes(process.Machine!.State, observed, nowUs: 0, maxBytes: 1) is null,
                 () => $"peer {process.Peer} did not report the job changes since {observed.SeenIndex} to session {observed.SessionId}");
         }
     }

@@ -6,12 +6,13 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each instance always has one complete version of the settings that was rolled out to it.
+/// Checks that each application instance always has one complete version of the settings, and never a partly applied
+/// rollout.
 /// </summary>
 /// <remarks>
-/// A version consists of the keys of one revision, overlaid only with complete rollouts that targeted one of the
-/// instance's labels at that revision. The keys receive all values of a rollout in the revision that publishes it, and
-/// none earlier. In the end, each instance has the latest keys and every active rollout for it that it has not
+/// An instance's settings must equal the keys at one revision, plus whole rollouts that targeted one of the instance's
+/// labels at that revision. A rollout's values must be written to the keys all at once, in the revision that publishes
+/// it. At the end of the run, each instance must have the latest keys and every active rollout for it that it has not
 /// rejected.
 /// </remarks>
 internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedger config, Happenings happenings) : Invariant
@@ -34,10 +35,12 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
                 state != "published" || release.Changes.All(change => ValueAt(change.Key, version.Revision) == change.Value),
                 () => $"revision {version.Revision} publishes {release.Id} without all of its changes");
         }
-        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
+        foreach ((string key, ConfigVersion version) in config.LastChanges.Where(
+            change => change.Key.StartsWith(KeyFamilies.Settings, StringComparison.Ordinal)))
         {
             IntendedRelease? release = version.Entry is { } put ? releases.ReleaseOf(put.Value.ToStringUtf8()) : null;
-            Require(release is not { WasPublished: false }, () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
+            Require(release is not { WasPublished: false },
+                () => $"revision {version.Revision} sets {key} to the value from {release!.Id}, which is not published");
         }
     }
 
@@ -45,24 +48,28 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     {
         IntendedRelease[] live = [.. LiveFor(instance, revision)];
         IntendedRelease[]? found = Choices(live).FirstOrDefault(some => Has(instance, revision, some));
-        Require(found is not null, () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
+        Require(found is not null,
+            () => $"{Describe(instance)}. The keys at its revision {revision} are {string.Join(' ', Version(instance, revision, []))}, "
+                + $"and the active rollouts for it are: {string.Join(' ', live.Select(release => release.Id).DefaultIfEmpty("none"))}");
         happenings.Count(found!.Length == 0 ? Happening.InstanceHadKeysAlone : Happening.InstanceHadRelease);
         if (found.Length > 1)
             happenings.Count(Happening.InstanceHadTwoReleases);
     }
 
-    public override string? Untold(World world)
+    public override string? FindMissingNotification(World world)
     {
         if (world.Clients.OfType<Releaser>().FirstOrDefault(releaser => releaser.IsBusy) is { } busy)
             return $"releaser {busy.Number} has not finished";
         InstanceProcess? behind = world.Clients.OfType<SettingsInstance>().Select(instance => instance.Process).FirstOrDefault(instance =>
-            instance.Settings is null || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Refused.Contains(release.Id))]));
+            instance.Settings is null
+                || !Has(instance, config.Revision, [.. LiveFor(instance, config.Revision).Where(release => !instance.Rejected.Contains(release.Id))]));
         return behind is null ? null : $"{Describe(behind)}, which is not the latest version that was rolled out to it";
     }
 
     /// <summary>
-    /// Returns the allowed sets of rollouts: none, one, or one for each of the two prefixes. An instance may not have
-    /// received a rollout yet, or may have rejected it.
+    /// Returns the combinations of active rollouts that an instance is allowed to have applied: none, one, or one for
+    /// each of the two settings prefixes. An instance can lack a rollout because it has not received it yet or has
+    /// rejected it.
     /// </summary>
     private static IEnumerable<IntendedRelease[]> Choices(IntendedRelease[] live) =>
     [
@@ -72,10 +79,12 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     ];
 
     private static string Describe(InstanceProcess instance) =>
-        $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has {(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
+        $"{instance.Name} of {instance.Prefix} with the labels [{string.Join(' ', instance.Labels)}] has "
+        + $"{(instance.Settings is { } all ? string.Join(' ', all) : "not started")}";
 
     private IEnumerable<IntendedRelease> LiveFor(InstanceProcess instance, long revision) =>
-        releases.PutOut.Where(release => instance.Labels.Contains(release.First) && release.OutAt <= revision && (release.EndedAt is null || release.EndedAt > revision));
+        releases.PutOut.Where(release => instance.Labels.Contains(release.First) && release.OutAt <= revision
+            && (release.EndedAt is null || release.EndedAt > revision));
 
     private bool Has(InstanceProcess instance, long revision, IntendedRelease[] onTop) => Version(instance, revision, onTop).SequenceEqual(instance.Settings!);
 

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that the feature level rises only to a level that every member has supported, and that no replica's state has
-/// a level that its process does not support (rule 25).
+/// Checks that the feature level rises only to a level that every member has supported at some time. It also checks
+/// that no replica runs at a level that its process does not support (safety rule 25).
 /// </summary>
 internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
 {
@@ -22,7 +22,8 @@ internal sealed class LevelSupportedByAll(Func<World> world) : Invariant
             foreach (PeerId id in list)
             {
                 int run = world().PeerOf(id)!.HighestLevelRun;
-                Require(run >= raise.Level, () => $"entry {entry.Index} raises the level to {raise.Level}, but peer {id} has never supported more than level {run}");
+                Require(run >= raise.Level,
+                    () => $"entry {entry.Index} raises the level to {raise.Level}, but peer {id} has never supported more than level {run}");
             }
         }
     }

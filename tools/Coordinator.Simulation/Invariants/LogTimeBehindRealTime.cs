@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that the log time between two timestamps never exceeds the real time between their proposals (rules 10 and
-/// 11). Log time can lag but never runs ahead, and an entry's timestamp is never below its leader's starting time.
+/// Checks that log time never runs ahead of real time (safety rules 10 and 11). The difference between the timestamps
+/// of two entries must not exceed the real time between their proposals, adjusted for clock drift.
 /// </summary>
 internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events) : Invariant
 {
@@ -38,8 +38,9 @@ internal sealed class LogTimeBehindRealTime(Scenario scenario, EventQueue events
             return;
         if (_stampedAtUs != 0)
         {
-            double mostUs = _stampUs + ((atUs - _stampedAtUs) * (1 + scenario.DriftMax)) + 2;
-            Require(raw.Stamp <= mostUs, () => $"entry {raw.Index} has the timestamp {raw.Stamp}, but the timestamp {_stampUs} was proposed only {atUs - _stampedAtUs} µs earlier");
+            double mostUs = _stampUs + ((atUs - _stampedAtUs) * (1 + scenario.MaxDrift)) + 2;
+            Require(raw.Stamp <= mostUs,
+                () => $"entry {raw.Index} has the timestamp {raw.Stamp}, but the timestamp {_stampUs} was proposed only {atUs - _stampedAtUs} µs earlier");
         }
         (_stampUs, _stampedAtUs) = (raw.Stamp, atUs);
     }

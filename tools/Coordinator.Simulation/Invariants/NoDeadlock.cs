@@ -1,19 +1,19 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire is rejected as a deadlock if and only if it would close a cycle of sessions that do nothing
-/// but wait.
+/// Checks that an acquire request is rejected as a deadlock if and only if it would create a cycle of sessions that can
+/// do nothing but wait for each other.
 /// </summary>
 internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
 {
     protected override string Name => "no deadlock";
 
-    public override void Waits(long index, ObservedClaim claim, bool refusedAsDeadlock)
+    public override void Waits(long index, ObservedClaim claim, bool rejectedAsDeadlock)
     {
         bool isDeadlock = ReachesItself(claim.SessionId);
         Require(
-            isDeadlock == refusedAsDeadlock,
-            () => $"entry {index}: {claim} {(refusedAsDeadlock ? "is rejected as a deadlock but closes no cycle" : "closes a cycle")}");
+            isDeadlock == rejectedAsDeadlock,
+            () => $"entry {index}: {claim} {(rejectedAsDeadlock ? "is rejected as a deadlock but closes no cycle" : "closes a cycle")}");
     }
 
     private bool ReachesItself(long self)

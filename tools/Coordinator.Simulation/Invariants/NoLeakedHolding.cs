@@ -5,8 +5,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire that ended without the lock is never granted later, and that a client with that result
-/// neither holds nor waits for it (rule 16). After all clients have stopped, nothing is held.
+/// Checks that an acquire request that failed or was canceled is never granted later, and that it is neither held nor
+/// waiting once its client has received that result (safety rule 16). After all clients have stopped, no locks or
+/// sessions may remain.
 /// </summary>
 internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
 {
@@ -23,19 +24,19 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
     public override void Granting(long index, ObservedClaim claim) => Require(
         !_ended.Contains((claim.SessionId, claim.RequestId)), () => $"entry {index} grants {claim}, which had already ended");
 
-    public override void CommandAnswered(SimulatedClient client, Command command, CommandAnswer answer)
+    public override void CommandCompleted(SimulatedClient client, Command command, CommandAnswer response)
     {
         long ended = command.OperationCase switch
         {
-            Command.OperationOneofCase.AcquireLock when answer.Result.Outcome is Outcome.NotAcquired or Outcome.Cancelled => command.RequestId,
-            Command.OperationOneofCase.CancelWait when answer.Result.Outcome is Outcome.Cancelled => command.CancelWait.RequestId,
+            Command.OperationOneofCase.AcquireLock when response.Result.Outcome is Outcome.NotAcquired or Outcome.Cancelled => command.RequestId,
+            Command.OperationOneofCase.CancelWait when response.Result.Outcome is Outcome.Cancelled => command.CancelWait.RequestId,
             _ => 0,
         };
         if (ended == 0)
             return;
         ObservedClaim? left = ledger.Held.Concat(ledger.Waiting).FirstOrDefault(
             claim => claim.SessionId == command.SessionId && claim.RequestId == ended && !claim.IsOwnOver);
-        // After a canceled upgrade, the shared lock remains.
+        // A canceled upgrade to a write lock is an exception, because the client keeps its read lock.
         Require(
             left is null or { IsUpgrade: true, IsHeld: true, IsShared: true },
             () => $"client {client.Number} was informed that request {ended} acquired nothing, but {left} exists");
@@ -48,7 +49,8 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
-                Require(machine.State.SessionCount == 0, () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
+                Require(machine.State.SessionCount == 0,
+                    () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
         }
     }
 }

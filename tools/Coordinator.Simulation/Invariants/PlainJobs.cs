@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A simple reference model of scheduled jobs, following docs/internals/architecture.md. It determines which runs can start, which
-/// schedule is current and which requests must be rejected.
+/// A simple reference model of scheduled jobs, following docs/internals/architecture.md. It determines which runs can
+/// start, which schedule is current and which requests must be rejected.
 /// </summary>
 /// <param name="isHeld">
 /// Returns whether the lock with a name is held with a token. The model does not track locks itself.
@@ -15,18 +15,27 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     private const long ReturnUs = 60_000_000;
     private const long ClocksApartMs = 60_000;
 
-    /// <summary>The retry delay, indexed by the number of consecutive losses.</summary>
+    /// <summary>
+    /// The delay before a job run is retried, indexed by the number of consecutive attempts that ended without a
+    /// result.
+    /// </summary>
     private static readonly long[] WaitsUs = [0, 0, 10_000_000, 20_000_000, 40_000_000, 80_000_000, 160_000_000, 300_000_000];
 
     private readonly SortedDictionary<string, PlainJob> _jobs = new(StringComparer.Ordinal);
 
     public IEnumerable<PlainJob> All => _jobs.Values;
 
-    /// <summary>Applies an entry that was not a retry.</summary>
-    /// <returns>A description of what is wrong with its result, or <see langword="null"/> if it is correct.</returns>
+    /// <summary>
+    /// Applies a log entry to the model and checks its result. Pass a <see langword="null"/> command for a retried
+    /// request.
+    /// </summary>
+    /// <returns>
+    /// A description of what is wrong with the entry's result, or <see langword="null"/> if it is correct.
+    /// </returns>
     public string? Follow(long index, long logTimeUs, Command? command, CommandResult result, IReadOnlyList<EndedSession> ended)
     {
-        // Expired sessions end before the command runs. The command itself ends the other sessions.
+        // Sessions that expired end before the entry's command runs. Sessions that the command closed or revoked are
+        // ended afterward.
         foreach (EndedSession session in ended.Where(session => session.Reason == SessionEndReason.Expired))
             EndSession(session, logTimeUs);
         ErrorCode? expected = command switch
@@ -80,7 +89,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     {
         if (!_jobs.TryGetValue(put.Name, out PlainJob? job))
             _jobs.Add(put.Name, job = new PlainJob(put.Name) { SkippedToMs = BeginningAt(put.AsOfUnixMs, put.FirstDueUnixMs) });
-        GoByClock(job, put.AsOfUnixMs, put.FirstDueUnixMs);
+        AlignWithClock(job, put.AsOfUnixMs, put.FirstDueUnixMs);
         if (!put.Once)
             job.Followers[session] = put.Schedule;
         if (job.Schedules.Count > 0 && job.Schedules[^1].Text == put.Schedule)
@@ -100,7 +109,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
     {
         if (!_jobs.TryGetValue(change.Name, out PlainJob? job))
             return ErrorCode.JobNotFound;
-        GoByClock(job, change.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, change.AsOfUnixMs, dueMs: 0);
         if (change.Change == JobChange.Remove && (job.Followers.Count > 0 || job.Run is not null))
             return ErrorCode.JobInUse;
         if (change.Change == JobChange.Remove)
@@ -130,7 +139,7 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
             return ErrorCode.JobNotFound;
         if (job.Run is { } own && own.SessionId == command.SessionId && own.DueMs == start.DueUnixMs)
             return ErrorCode.LockAlreadyHeld;
-        GoByClock(job, start.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, start.AsOfUnixMs, dueMs: 0);
         PlainRun? waiting = job.Waiting is { } one && one.DueMs == start.DueUnixMs ? one : null;
         ErrorCode expected = job.IsPaused && waiting is not { IsAskedFor: true } ? ErrorCode.JobPaused
             : start.ScheduleVersion != job.Schedules[^1].Version ? ErrorCode.ScheduleReplaced
@@ -152,12 +161,12 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
         if (job.Waiting?.DueMs <= start.DueUnixMs)
             job.Waiting = null;
         job.Started.Add(start.DueUnixMs);
-        GoByClock(job, start.AsOfUnixMs, dueMs: 0);
+        AlignWithClock(job, start.AsOfUnixMs, dueMs: 0);
         // An attempt must never start twice, regardless of the clocks.
         return job.Runs.Add((job.Run.DueMs, job.Run.Attempt)) ? expected : ErrorCode.RunAlreadyStarted;
     }
 
-    private static void GoByClock(PlainJob job, long unixMs, long dueMs)
+    private static void AlignWithClock(PlainJob job, long unixMs, long dueMs)
     {
         if (job.SkippedToMs > unixMs + ClocksApartMs)
             job.SkippedToMs = BeginningAt(unixMs, dueMs);
@@ -166,7 +175,9 @@ internal sealed class PlainJobs(Func<string, long, bool> isHeld)
 
     private static long BeginningAt(long unixMs, long dueMs) => Math.Max(1, dueMs == 0 ? unixMs : Math.Min(unixMs, dueMs - 1));
 
-    /// <summary>Ends a run whose lock the command released in any way.</summary>
+    /// <summary>
+    /// Ends a job run whose lock is no longer held after a command, whether the lock was released, canceled or revoked.
+    /// </summary>
     private static void EndRun(PlainJob job, Command? command, long logTimeUs)
     {
         bool isTakenBack = command is { CancelWait: not null } or { ReleaseLock.Unused: true };

@@ -5,15 +5,15 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a page contains exactly the watched changes from the watcher's position up to the page's mark, in order.
-/// A watch from "now" starts after every revision that any client had seen, and only compacted revisions are rejected
-/// (rule 22).
+/// Checks that each batch of watch events contains exactly the watched changes from the watcher's position up to the
+/// batch's next revision, in order. A watch from the current state must start after every revision that any client had
+/// seen. A watch may be rejected only if its revision was compacted (safety rule 22).
 /// </summary>
 internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happenings happenings) : Invariant
 {
     protected override string Name => "watchers see each revision once";
 
-    public override void WatchAnswered(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
+    public override void WatchCompleted(SimulatedClient client, Watch watch, long floorRevision, WatchPage page)
     {
         WatchConfig config = watch.Config;
         string Where() => $"client {client.Number} watches {config} and received a page up to {page.NextRevision} at index {page.Position.Index}";
@@ -21,7 +21,8 @@ internal sealed class WatchersSeeEachRevisionOnce(ConfigLedger ledger, Happening
         if (page.Error == ErrorCode.Compacted)
         {
             happenings.Count(Happening.WatchCompacted);
-            Require(config.FromRevision != 0 && config.FromRevision <= compacted, () => $"{Where()}: reported as compacted, but the revision was not compacted");
+            Require(config.FromRevision != 0 && config.FromRevision <= compacted,
+                () => $"{Where()}: reported as compacted, but the revision was not compacted");
             Require(page.CompactedRevision == compacted, () => $"{Where()}: got the compacted revision {page.CompactedRevision}, but expected {compacted}");
             return;
         }

@@ -1,9 +1,10 @@
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>Infers the outcomes of puts from later reads.</summary>
+/// <summary>Infers the outcomes of configuration writes from later reads.</summary>
 /// <remarks>
-/// A read of a value that was put only once reveals that put's version and revision, and that it had happened by then.
-/// Values that no result or condition mentions are interchangeable, so all such puts are treated as equal.
+/// If a value was written only once, a read of that value reveals the write's version and revision, and shows that the
+/// write had happened by then. Values that no result or condition mentions are interchangeable, so all writes of such
+/// values are treated as equal.
 /// </remarks>
 internal static class UnheardPuts
 {
@@ -30,7 +31,7 @@ internal static class UnheardPuts
                 if (firstRead.TryGetValue(value, out Operation<ConfigInput, ConfigOutput>? read)
                     && timesPut[value] == 1 && operation.Invocation < read.Return)
                 {
-                    return operation with { Output = Told(operation.Input, value, FoundBy(read)!), Return = read.Return };
+                    return operation with { Output = Reported(operation.Input, value, FoundBy(read)!), Return = read.Return };
                 }
             }
             return operation with { Input = WithValues(operation.Input, Shown) };
@@ -42,11 +43,11 @@ internal static class UnheardPuts
     private static ConfigOutput.Found? FoundBy(Operation<ConfigInput, ConfigOutput> operation) => operation.Output switch
     {
         ConfigOutput.Found found => found,
-        ConfigOutput.Transacted { Told: ConfigOutput.Found found } => found,
+        ConfigOutput.Transacted { Reported: ConfigOutput.Found found } => found,
         _ => null,
     };
 
-    private static ConfigOutput Told(ConfigInput input, string value, ConfigOutput.Found read)
+    private static ConfigOutput Reported(ConfigInput input, string value, ConfigOutput.Found read)
     {
         var stored = new ConfigOutput.Stored(read.Version, read.Revision);
         return input is ConfigInput.Transact transaction

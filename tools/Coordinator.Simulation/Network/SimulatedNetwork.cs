@@ -3,14 +3,15 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Network;
 
 /// <summary>
-/// Delivers messages between places, which are numbered from 0 with peers before clients. It can lose, duplicate, delay
-/// and reorder messages, and can cut or clog a link in one direction. It never invents or modifies a message.
+/// Delivers messages between network nodes (places), which are numbered from 0 with peers before clients. It can lose,
+/// duplicate, delay and reorder messages. It can also cut a link in one direction, which drops its messages, or clog
+/// it, which holds them back. It never invents or modifies a message.
 /// </summary>
 internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, Happenings happenings)
 {
     private readonly long[] _cutUntilUs = new long[places * places];
     private readonly long[] _cloggedUntilUs = new long[places * places];
-    private readonly long[] _refusedUntilUs = new long[places * places];
+    private readonly long[] _rejectedUntilUs = new long[places * places];
     private readonly long[] _lastArrivalUs = new long[places * places];
 
     public int Places { get; } = places;
@@ -31,14 +32,14 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     /// Makes connection attempts between two places fail immediately in both directions. Existing client connections
     /// are unaffected.
     /// </summary>
-    public void Refuse(int one, int other, long durationUs) =>
-        _refusedUntilUs[LinkOf(one, other)] = _refusedUntilUs[LinkOf(other, one)] = events.NowUs + durationUs;
+    public void Reject(int one, int other, long durationUs) =>
+        _rejectedUntilUs[LinkOf(one, other)] = _rejectedUntilUs[LinkOf(other, one)] = events.NowUs + durationUs;
 
-    public bool IsRefused(int one, int other) => events.NowUs < _refusedUntilUs[LinkOf(one, other)];
+    public bool IsRejected(int one, int other) => events.NowUs < _rejectedUntilUs[LinkOf(one, other)];
 
     public void Mend()
     {
-        Array.Clear(_refusedUntilUs);
+        Array.Clear(_rejectedUntilUs);
         Array.Clear(_cutUntilUs);
         Array.Clear(_cloggedUntilUs);
     }
@@ -51,7 +52,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     public bool Send(int from, int to, Action deliver, bool mayRepeat = true)
     {
         int link = LinkOf(from, to);
-        if (IsRefused(from, to))
+        if (IsRejected(from, to))
         {
             happenings.Count(Happening.ConnectionRefused);
             return false;
@@ -83,7 +84,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         if (random.Chance(Faults.StragglerChance))
             delayUs += random.Skewed(0, Faults.StragglerMaxUs);
         bool breaks = isLost && random.Chance(0.2);
-        // The break is ordered with the data, so anything sent after it is not delivered.
+        // Deliver a connection failure in order with the data, so that nothing that was sent after it arrives.
         lastArrivalUs = Math.Max(Math.Max(lastArrivalUs + 1, events.NowUs + delayUs), _cloggedUntilUs[link]);
         events.At(lastArrivalUs, () =>
         {
@@ -123,7 +124,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     }
 
     /// <summary>Returns whether traffic between two places is currently blocked in either direction.</summary>
-    public bool IsBlocked(int one, int other) => IsRefused(one, other) || IsBlocked(LinkOf(one, other)) || IsBlocked(LinkOf(other, one));
+    public bool IsBlocked(int one, int other) => IsRejected(one, other) || IsBlocked(LinkOf(one, other)) || IsBlocked(LinkOf(other, one));
 
     private bool IsBlocked(int link) => IsCut(link) || events.NowUs < _cloggedUntilUs[link];
 

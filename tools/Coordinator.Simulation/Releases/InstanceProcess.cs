@@ -6,9 +6,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Releases;
 
 /// <summary>
-/// An application process that follows its settings. Like the configuration provider, it has independent watches for
-/// settings and for rollouts. The product's <see cref="KnownReleases"/> and <see cref="TakenReleases"/> determine the
-/// effective settings.
+/// A simulated application process that keeps its settings up to date. Like the real configuration provider, it has
+/// independent watches for settings and for rollouts. The product's <see cref="KnownReleases"/> and
+/// <see cref="TakenReleases"/> determine the effective settings.
 /// </summary>
 internal sealed class InstanceProcess
 {
@@ -42,12 +42,15 @@ internal sealed class InstanceProcess
     public IReadOnlyDictionary<string, string>? Settings { get; private set; }
 
     /// <summary>The IDs of the rollouts that the instance has rejected.</summary>
-    public HashSet<string> Refused { get; } = new(StringComparer.Ordinal);
+    public HashSet<string> Rejected { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Whether the instance now processes its watches without long delays.</summary>
+    /// <summary>
+    /// Whether the instance processes its watch events without the occasional long delays. This is set at the end of a
+    /// run, so that the instance catches up.
+    /// </summary>
     public bool IsQuick { get; set; }
 
-    /// <summary>The revision of the instance's keys.</summary>
+    /// <summary>The configuration revision as of which the instance has read its settings keys.</summary>
     private long Revision { get; set; }
 
     public bool HasChecked(string draft) => _checked.Contains(draft);
@@ -121,27 +124,27 @@ internal sealed class InstanceProcess
             var taken = new TakenRelease(live);
             _taken.Add(taken);
             if (_random.Chance(0.05))
-                Refuse(taken);
+                Reject(taken);
             else if (_random.Chance(0.1))
-                _client.Process.Start(() => FallIllAsync(taken));
+                _client.Process.Start(() => FailLaterAsync(taken));
         }
         if (isChanged || coming.Count > 0 || _known.IsAhead(Revision, isForOthersToo: false))
             await RenewAsync(() => { });
     }
 
-    private async Task FallIllAsync(TakenRelease taken)
+    private async Task FailLaterAsync(TakenRelease taken)
     {
         await _client.Process.DelayAsync(_random.Skewed(1_000, 3_000_000));
         if (_taken.Has(taken))
-            await RenewAsync(() => Refuse(taken));
+            await RenewAsync(() => Reject(taken));
     }
 
-    private void Refuse(TakenRelease taken)
+    private void Reject(TakenRelease taken)
     {
         _world.Happenings.Count(Happening.ReleaseRefusedByInstance);
         _world.Trace.Add($"{Name}: rejects {taken.Live.Id}");
         taken.Problem = "The instance cannot run with these settings.";
-        Refused.Add(taken.Live.Id);
+        Rejected.Add(taken.Live.Id);
     }
 
     /// <summary>
@@ -164,7 +167,10 @@ internal sealed class InstanceProcess
         }
     }
 
-    /// <summary>Applies a change and recomputes the settings. Updates are serialized, as in the provider.</summary>
+    /// <summary>
+    /// Applies a change and recomputes the effective settings. Only one update runs at a time, as in the real
+    /// configuration provider.
+    /// </summary>
     private async Task RenewAsync(Action change)
     {
         while (_isRenewing)

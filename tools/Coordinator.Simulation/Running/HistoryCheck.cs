@@ -9,6 +9,7 @@ namespace Coordinator.Simulation.Running;
 /// </remarks>
 internal static class HistoryCheck
 {
+    /// <summary>Checks the history in a file, prints the result and returns the exit code.</summary>
     /// <param name="model">The model that the file must declare, or <see langword="null"/> to accept any model.</param>
     public static int Run(string path, string? model, TextWriter output, TextWriter errors)
     {
@@ -18,7 +19,8 @@ internal static class HistoryCheck
             CheckResult result = HistoryFile.Check(reader, model);
             foreach (PartitionResult partition in result.Partitions)
                 output.WriteLine(partition.Verdict == Verdict.Linearizable ? partition.Headline : partition.Report(int.MaxValue));
-            output.WriteLine($"{result.Verdict}: {result.Partitions.Count} keys, {result.Partitions.Sum(p => (long)p.Operations)} operations, {result.Steps} steps");
+            output.WriteLine(
+                $"{result.Verdict}: {result.Partitions.Count} keys, {result.Partitions.Sum(p => (long)p.Operations)} operations, {result.Steps} steps");
             return result.Verdict switch
             {
                 Verdict.Linearizable => 0,

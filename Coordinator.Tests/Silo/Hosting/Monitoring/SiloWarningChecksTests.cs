@@ -20,10 +20,10 @@ public sealed class SiloWarningChecksTests : IDisposable
     private const int GrantsAgain = 1048;
     private const int Deadlock = 1049;
     private const int LongWait = 1053;
-    private const int CertificateTaken = 1011;
+    private const int CertificateLoaded = 1011;
     private const int CertificateEnds = 1012;
     private const int CertificateNotRenewed = 1017;
-    private const int CertificateBegins = 1018;
+    private const int CertificateNotYetValid = 1018;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("monitor-").FullName;
     private readonly ConcurrentDictionary<int, int> _events = new();
@@ -36,7 +36,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     [InlineData(4, 1_000, true)]
     [InlineData(3, 20, false)]
     [InlineData(1, 20, true)]
-    public void A_disk_is_nearly_full_below_5_GiB_or_a_tenth_of_a_small_disk(long freeGibibytes, long sizeGibibytes, bool isFull) =>
+    public void A_disk_is_nearly_full_if_its_free_space_is_below_both_5_GiB_and_a_tenth_of_its_size(long freeGibibytes, long sizeGibibytes, bool isFull) =>
         Assert.Equal(isFull, new DiskSpace(freeGibibytes << 30, sizeGibibytes << 30).IsNearlyFull);
 
     [Fact]
@@ -97,7 +97,7 @@ public sealed class SiloWarningChecksTests : IDisposable
         _time.Pass(TimeSpan.FromSeconds(2));
         monitor.Check();
         Assert.Equal(3, _events[CertificateEnds]);
-        Assert.Equal(1, _events[CertificateTaken]);
+        Assert.Equal(1, _events[CertificateLoaded]);
     }
 
     [Fact]
@@ -107,9 +107,9 @@ public sealed class SiloWarningChecksTests : IDisposable
         CertificateOptions options = new(Path.Combine(_folder, CertificatesCommand.Silo), null, null);
         using EventLog log = new(_events);
         _ = new ServerCertificate(options, log, _time);
-        Assert.Equal(1, _events[CertificateBegins]);
+        Assert.Equal(1, _events[CertificateNotYetValid]);
         _ = new ServerCertificate(options, log, TimeProvider.System);
-        Assert.Equal(1, _events[CertificateBegins]);
+        Assert.Equal(1, _events[CertificateNotYetValid]);
     }
 
     [Fact]
@@ -157,7 +157,11 @@ public sealed class SiloWarningChecksTests : IDisposable
         await using StateGateway group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
         using EventLog log = new(_events);
         SiloWarnings warnings = new();
-        await using SiloWarningChecks monitor = new([], null, warnings, log, _time) { RequiresAuthentication = requiresAuthentication, Host = new HostOf(group) };
+        await using SiloWarningChecks monitor = new([], null, warnings, log, _time)
+        {
+            RequiresAuthentication = requiresAuthentication,
+            Host = new HostOf(group),
+        };
 
         await monitor.CheckAsync();
         await monitor.CheckAsync();
@@ -183,14 +187,15 @@ public sealed class SiloWarningChecksTests : IDisposable
         Assert.Equal("SecretKeyMissing", Assert.Single(warnings.All).Code);
         Assert.Equal(1, _events[SecretKeyMissing]);
 
-        // The next key is configured before it is used.
+        // There is no warning if the silo also has the other silo's key, as it does when a new key is configured
+        // everywhere before it is used.
         await using SiloWarningChecks knowing = new([], null, warnings, log, _time) { SecretKeys = [6, 7], Host = new HostOf(group) };
         knowing.Check();
         Assert.Empty(warnings.All);
     }
 
     [Fact]
-    public async Task A_warning_about_held_back_grants_after_a_restore_is_shown_as_soon_as_the_silo_serves()
+    public async Task The_warning_about_the_grace_period_after_a_restore_appears_as_soon_as_the_silo_starts_serving()
     {
         HttpMemoryGateway group = new() { HeldBackUntil = DateTimeOffset.UtcNow.AddDays(1) };
         using EventLog log = new(_events);
@@ -216,7 +221,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task Deadlocks_and_long_waits_cause_warnings_that_are_shared_with_other_silos_until_they_end()
+    public async Task Warnings_about_deadlocks_and_long_waits_are_shared_with_other_silos_and_cleared_when_the_waits_end()
     {
         LongWaits? waits = null;
         await using StateGateway group = new() { LongWaits = () => waits };
@@ -234,18 +239,18 @@ public sealed class SiloWarningChecksTests : IDisposable
         monitor.Check();
         Assert.Equal(["Deadlock", "LongWait"], warnings.All.Select(warning => warning.Code));
         Assert.Contains("for 3 hours", warnings.All[1].Detail, StringComparison.Ordinal);
-        Assert.Equal(warnings.All, host.Told!.Warnings);
+        Assert.Equal(warnings.All, host.Reported!.Warnings);
         Assert.Equal((1, 1), (_events[Deadlock], _events[LongWait]));
 
         waits = default(LongWaits);
         monitor.Check();
         Assert.Empty(warnings.All);
-        Assert.Empty(host.Told!.Warnings);
+        Assert.Empty(host.Reported!.Warnings);
     }
 
     private sealed class HostOf(GroupGateway group) : SiloHost
     {
-        public SiloReport? Told { get; private set; }
+        public SiloReport? Reported { get; private set; }
 
         public override bool IsReady => true;
 
@@ -253,7 +258,7 @@ public sealed class SiloWarningChecksTests : IDisposable
 
         protected override Welcome? Welcome => null;
 
-        public override void Tell(SiloReport report) => Told = report;
+        public override void Notify(SiloReport report) => Reported = report;
 
         public override ValueTask DisposeAsync() => ValueTask.CompletedTask;
     }

@@ -6,7 +6,8 @@ using Microsoft.Extensions.Configuration;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests option values with common typing variations and with artifacts from Windows files and shells.
+/// Tests option values that contain common typing variations, or stray characters such as the line endings of Windows
+/// files and the quotes of shells.
 /// </summary>
 public sealed class TypedValuesTests : IDisposable
 {
@@ -33,7 +34,7 @@ public sealed class TypedValuesTests : IDisposable
     }
 
     [Fact]
-    public void An_existing_folder_with_the_untrimmed_name_is_used_and_reported()
+    public void An_existing_data_folder_whose_name_has_a_stray_character_is_still_used_and_reported()
     {
         string made = Path.Combine(_folder, "data\r");
         Assert.Empty(Read(("DataFolder", made)).Notes);
@@ -72,9 +73,9 @@ public sealed class TypedValuesTests : IDisposable
     [Fact]
     public void An_unknown_log_level_is_rejected_and_the_valid_levels_are_listed()
     {
-        StartupException refusal = Assert.Throws<StartupException>(
+        StartupException rejection = Assert.Throws<StartupException>(
             () => OptionsReader.Read(Configuration(("Logging:LogLevel:Microsoft", "loud"))));
-        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": expected one of Trace, Debug, Information", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("Logging:LogLevel:Microsoft is \"loud\": expected one of Trace, Debug, Information", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -85,10 +86,10 @@ public sealed class TypedValuesTests : IDisposable
     {
         string file = Path.Combine(_folder, "silo.json");
         File.WriteAllText(file, text);
-        StartupException refusal = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file]));
-        Assert.Equal(ExitCode.BadOptions, refusal.ExitCode);
-        Assert.StartsWith(file, refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(place, refusal.Message, StringComparison.Ordinal);
+        StartupException rejection = Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file]));
+        Assert.Equal(ExitCode.BadOptions, rejection.ExitCode);
+        Assert.StartsWith(file, rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(place, rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]

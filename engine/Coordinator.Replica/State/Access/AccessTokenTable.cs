@@ -18,14 +18,15 @@ internal sealed record AccessToken(
 /// </remarks>
 internal sealed class AccessTokenTable
 {
-    public const int TokensMax = 10_000;
+    public const int MaxTokens = 10_000;
 
     /// <summary>How long a token is retained after it has expired.</summary>
     private const long KeptAfterEndMs = 30L * 24 * 3600 * 1000;
 
     private readonly SortedBlocks<long, AccessToken, Int64Order> _byId = new();
 
-    // Used only for lookups and never enumerated, so its order cannot affect the state.
+    // An index of the tokens by hash. It is used only for lookups and never enumerated, so its nondeterministic order
+    // cannot affect the replicated state.
     private readonly Dictionary<ByteString, AccessToken> _byHash = [];
 
     public SortedBlocks<long, AccessToken, Int64Order> ById => _byId;
@@ -34,17 +35,18 @@ internal sealed class AccessTokenTable
 
     public OperationResult Create(CreateAccessToken create, string createdBy, in ApplyContext context)
     {
-        // This is a retry by a silo that did not receive the first response.
+        // If the token already exists, this command is a retry by a silo that did not receive the first response.
         if (Find(create.Hash) is { } known)
             return OperationResult.Done(known.Id);
         long forgettableMs = create.CreatedUnixMs - KeptAfterEndMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
-        // The creating silo's clock may be wrong, so remove only as many expired tokens as are needed to make room.
-        else if (_byId.Count >= TokensMax && FindFirstEnded(forgettableMs) is { } ended)
+        // Expiration is judged by the clock of the silo that creates the new token, and that clock may be wrong.
+        // Therefore, remove an expired token only when the table is full, and remove only one.
+        else if (_byId.Count >= MaxTokens && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
-        if (_byId.Count >= TokensMax)
-            return OperationResult.Refused(ErrorCode.TooManyTokens);
+        if (_byId.Count >= MaxTokens)
+            return OperationResult.Rejected(ErrorCode.TooManyTokens);
         Add(new AccessToken(
             context.Index, create.Hash, create.Identity, [.. create.Groups], create.CreatedUnixMs, create.ExpiresUnixMs, createdBy,
             create.Note));
@@ -54,7 +56,7 @@ internal sealed class AccessTokenTable
     public OperationResult End(long id, out AccessToken? ended)
     {
         if (!_byId.TryGet(id, out ended))
-            return OperationResult.Refused(ErrorCode.TokenNotFound);
+            return OperationResult.Rejected(ErrorCode.TokenNotFound);
         Remove(ended);
         return OperationResult.Done(id);
     }

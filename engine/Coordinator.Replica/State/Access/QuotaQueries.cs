@@ -7,28 +7,29 @@ internal static class QuotaQueries
 {
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
-    public static void Answer(CoordinationState state, Query query, QueryAnswer answer)
+    public static void Response(CoordinationState state, Query query, QueryAnswer response)
     {
         ListQuotas list = query.ListQuotas;
-        answer.QuotasEnforced = state.Access.IsEnabled;
+        response.QuotasEnforced = state.Access.IsEnabled;
         if (state.Access.Policy.Quotas.Count == 0)
             return;
         Principal who = state.Access.PrincipalOf(query.Identity);
         if (!list.HasAfterIdentity)
         {
-            answer.Quotas.Add(state.Quotas.Prefixes
+            response.Quotas.Add(state.Quotas.Prefixes
                 .Where(use => !list.Own || IsOwn(state.Access, who, use.Prefix!))
                 .Select(use => Describe(use, use.Limits!)));
         }
         if (list.Own)
-            answer.Quotas.Add(Describe(state.Quotas.UseOf(who), who.LimitsOf(state.Access.Index)));
+            response.Quotas.Add(Describe(state.Quotas.UseOf(who), who.LimitsOf(state.Access.Index)));
         else
-            ListIdentities(state, list, answer);
+            ListIdentities(state, list, response);
     }
 
-    private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer answer)
+    private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer response)
     {
-        // An identity's groups are known only from its sessions.
+        // An identity's limits depend on its user groups, which the replicated state knows only from the identity's
+        // sessions.
         var owners = new Dictionary<string, Principal>(StringComparer.Ordinal);
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
@@ -41,27 +42,28 @@ internal static class QuotaQueries
             Principal owner = owners.GetValueOrDefault(use.Identity) is { IsOperator: false } known
                 ? known
                 : state.Access.PrincipalOf(use.Identity, [], isOperator: false);
-            QuotaUse told = Describe(use, owner.LimitsOf(state.Access.Index));
-            if (!page.Takes(told.CalculateSize()))
+            QuotaUse reported = Describe(use, owner.LimitsOf(state.Access.Index));
+            if (!page.Takes(reported.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 return;
             }
-            answer.Quotas.Add(told);
+            response.Quotas.Add(reported);
         }
     }
 
     /// <summary>
-    /// Returns whether a caller can use all names with a prefix, and is therefore allowed to see that prefix's usage.
+    /// Returns whether a caller is allowed to write or hold all names that start with a prefix. Such a caller is also
+    /// allowed to see the quota usage of that prefix.
     /// </summary>
     private static bool IsOwn(AccessControl access, Principal who, string prefix) =>
         Array.Exists(Kinds, kind => access.Allows(who, Permission.Write, kind, prefix) || access.Allows(who, Permission.Hold, kind, prefix));
 
     private static QuotaUse Describe(QuotaCount use, QuotaLimits limits)
     {
-        var told = new QuotaUse { Identity = use.Identity };
+        var reported = new QuotaUse { Identity = use.Identity };
         if (use.Prefix is { } prefix)
-            told.Prefix = prefix;
+            reported.Prefix = prefix;
         foreach (QuotaKind kind in QuotaLimits.Kinds)
         {
             if (use[kind] == 0 && limits[kind] is null)
@@ -69,8 +71,8 @@ internal static class QuotaQueries
             var amount = new QuotaAmount { Kind = kind, Used = use[kind] };
             if (limits[kind] is { } limit)
                 amount.Limit = limit;
-            told.Amounts.Add(amount);
+            reported.Amounts.Add(amount);
         }
-        return told;
+        return reported;
     }
 }

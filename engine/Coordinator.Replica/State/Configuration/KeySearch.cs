@@ -3,16 +3,18 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds keys by a part of their name, or lists one folder. As in <see cref="HoldingSearch"/>, a query examines a
-/// bounded number of items. A subfolder counts as one item regardless of how many keys it contains.
+/// Finds keys that contain a search text, or lists the direct children of a key prefix like a folder. As in
+/// <see cref="HoldingSearch"/>, one query examines a limited number of keys. A subfolder counts as one key regardless
+/// of how many keys it contains.
 /// </summary>
 internal static class KeySearch
 {
-    public static QueryAnswer Answer(ConfigStore store, FindKeys find, QueryAnswer answer)
+    public static QueryAnswer Response(ConfigStore store, FindKeys find, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
-        int looks = HoldingSearch.LooksMax;
-        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
+        int looks = HoldingSearch.MaxLooks;
+        SortedBlocks<string, ConfigRecord, OrdinalOrder>.Cursor records = find.Folders
+            && find.AfterKey.Length > find.Prefix.Length && find.AfterKey.EndsWith('/')
             ? store.Records.From(Behind(find.AfterKey))
             : StateQueries.Start(store.Records, find.Prefix, find.AfterKey);
         while (records.MoveNext() && records.Key.StartsWith(find.Prefix, StringComparison.Ordinal))
@@ -20,7 +22,7 @@ internal static class KeySearch
             string key = records.Key;
             if (looks-- == 0)
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
             int slash = find.Folders ? key.IndexOf('/', find.Prefix.Length) : -1;
@@ -31,20 +33,21 @@ internal static class KeySearch
             {
                 if (!page.Takes(entry.CalculateSize()))
                 {
-                    answer.More = true;
+                    response.More = true;
                     break;
                 }
-                answer.Entries.Add(entry);
+                response.Entries.Add(entry);
             }
-            answer.LastName = entry.Key;
+            response.LastName = entry.Key;
             if (slash >= 0)
                 records = store.Records.From(Behind(entry.Key));
         }
-        return answer;
+        return response;
     }
 
     /// <summary>
-    /// Returns a key that sorts after all keys in a folder and not after any later key. It relies on '0' following '/'.
+    /// Returns the smallest string that sorts after all keys in a folder. It replaces the trailing '/' with '0', which
+    /// is the next character in ordinal order.
     /// </summary>
     private static string Behind(string folder) => $"{folder[..^1]}0";
 }

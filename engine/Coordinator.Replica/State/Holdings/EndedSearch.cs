@@ -5,26 +5,29 @@ namespace Coordinator.Replica.State;
 /// <summary>Finds past holders by time or name. The history is small enough for a full scan.</summary>
 internal static class EndedSearch
 {
-    /// <summary>The maximum number of current holders in a response. A semaphore can have a million.</summary>
-    private const int HeldMax = 100;
+    /// <summary>
+    /// The maximum number of current holders in a response. The limit is needed because a semaphore can have a million
+    /// holders.
+    /// </summary>
+    private const int MaxHeld = 100;
 
-    public static QueryAnswer Answer(HoldingTable holdings, ListPastHoldings list, QueryAnswer answer)
+    public static QueryAnswer Response(HoldingTable holdings, ListPastHoldings list, QueryAnswer response)
     {
         if (list.Name.Length > 0 && list.BeforeNumber == 0)
-            answer.PastHoldings.AddRange(HeldNow(holdings, list).Where(held => WasThere(held, list)).Take(HeldMax));
+            response.PastHoldings.AddRange(HeldNow(holdings, list).Where(held => OverlapsPeriod(held, list)).Take(MaxHeld));
         var page = new StateQueries.Page(list.Limit);
         foreach (PastHolding one in holdings.Ended.Before(list.BeforeNumber).Where(ended => IsWanted(ended, list)).Select(HoldingQueries.Describe))
         {
-            if (!WasThere(one, list))
+            if (!OverlapsPeriod(one, list))
                 continue;
             if (!page.Takes(one.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.PastHoldings.Add(one);
+            response.PastHoldings.Add(one);
         }
-        return answer;
+        return response;
     }
 
     private static bool IsWanted(in EndedHolding ended, ListPastHoldings list) =>
@@ -32,9 +35,10 @@ internal static class EndedSearch
         && (list.Name.Length > 0 ? ended.Name == list.Name : ended.Name.StartsWith(list.Prefix, StringComparison.Ordinal));
 
     /// <summary>
-    /// Returns whether a grant overlaps the requested period. Its start can be after its end if the clock was set back.
+    /// Returns whether a grant overlaps the requested period. The grant's recorded start time can be later than its end
+    /// time if the wall clock was set back.
     /// </summary>
-    private static bool WasThere(PastHolding one, ListPastHoldings list)
+    private static bool OverlapsPeriod(PastHolding one, ListPastHoldings list)
     {
         long toMs = one.ToUnixMs == 0 && one.Number == 0 ? long.MaxValue : one.ToUnixMs;
         return (list.FromUnixMs == 0 || Math.Max(one.FromUnixMs, toMs) >= list.FromUnixMs)

@@ -3,14 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Handles the operations of an election's leader, which can publish a value and hand over to a successor.
+/// The part of the table that lets an election's leader publish a value or hand leadership over to a successor.
 /// </summary>
 internal sealed partial class HoldingTable
 {
     public OperationResult Proclaim(Session session, Proclaim proclaim)
     {
         if (FindHeld(session, HoldingKind.Election, proclaim.Name, proclaim.Token) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         held.Claim.Value = proclaim.Value;
         size.Count(held.Claim);
         NoteElection(held.Resource);
@@ -18,19 +18,19 @@ internal sealed partial class HoldingTable
     }
 
     /// <summary>
-    /// Resigns the leader and grants leadership to the chosen candidate in the same entry, regardless of its queue
-    /// position.
+    /// Ends the current leader's leadership and grants it to the chosen candidate in the same log entry, regardless of
+    /// that candidate's position in the queue.
     /// </summary>
     public OperationResult HandOver(Session session, HandOver handOver, in ApplyContext context)
     {
         if (FindHeld(session, HoldingKind.Election, handOver.Name, handOver.Token) is not { } held)
-            return OperationResult.Refused(ErrorCode.LockNotHeld);
+            return OperationResult.Rejected(ErrorCode.LockNotHeld);
         LinkedList<ClaimPart> line = held.Resource.Queue;
         LinkedListNode<ClaimPart>? candidate = line.First;
         while (candidate is not null && candidate.Value.Claim.Session!.Id != handOver.ToSessionId)
             candidate = candidate.Next;
         if (candidate is null)
-            return OperationResult.Refused(ErrorCode.CandidateNotFound);
+            return OperationResult.Rejected(ErrorCode.CandidateNotFound);
         line.Remove(candidate);
         line.AddFirst(candidate);
         EndPart(held, HoldingEnd.HandedOver, context);

@@ -13,7 +13,7 @@ internal sealed partial class HoldingTable
             Claim claim = wait.Value;
             wait = wait.Next;
             if (!claim.Parts.TrueForAll(part => MayHold(access, session.Owner, part)))
-                EndWait(claim, OperationResult.Refused(ErrorCode.PermissionDenied), context);
+                EndWait(claim, OperationResult.Rejected(ErrorCode.PermissionDenied), context);
         }
         foreach (Claim claim in session.HoldingsInOrder())
             EndForbiddenParts(claim, session.Owner, access, context);
@@ -37,7 +37,7 @@ internal sealed partial class HoldingTable
         {
             if (MayHold(access, owner, part))
                 continue;
-            TellHoldingEnded(part, HoldingEndReason.Forced, context);
+            ReportHoldingEnded(part, HoldingEndReason.Forced, context);
             EndPart(part, HoldingEnd.Revoked, context, isFreeAtOnce: true);
         }
     }
@@ -65,22 +65,25 @@ internal sealed partial class HoldingTable
         TakeOut(part);
         if (!isFreeAtOnce)
             KeepForLeastHold(part, context);
-        // The lock was downgraded before its minimum hold time ended, which left a delay.
+        // If the lock was downgraded before its minimum hold time ended, a delay is still blocking it. End that delay,
+        // because the lock must become free immediately.
         else if (IsBeforeLeastEnd(claim, context) && part.Resource.Delay is { } delay)
             EndDelay(delay);
         Touch(part.Resource);
         NoteElection(part.Resource);
-        // A pending upgrade has nothing left to upgrade, so it loses its place at the head of the queue.
+        // If the session was waiting to upgrade this read lock, fail that upgrade request, because the session no
+        // longer holds the read lock.
         if (part.Mode is HoldingMode.Shared or HoldingMode.Upgradeable
             && part.Resource.Queue.First?.Value.Claim is { IsUpgrade: true } upgrade
             && ReferenceEquals(upgrade.Session, claim.Session))
         {
-            EndWait(upgrade, OperationResult.Refused(ErrorCode.LockNotHeld), context);
+            EndWait(upgrade, OperationResult.Rejected(ErrorCode.LockNotHeld), context);
         }
     }
 
     /// <summary>
-    /// Blocks other claims until the minimum hold time ends, after the holder has released or downgraded the lock.
+    /// Blocks other requests for a lock until its minimum hold time ends. Called when the holder releases or downgrades
+    /// the lock.
     /// </summary>
     private void KeepForLeastHold(ClaimPart part, in ApplyContext context)
     {
@@ -119,18 +122,18 @@ internal sealed partial class HoldingTable
         ClaimPart[] over = [.. claim.Parts.Where(part => claim.Lease is not null || EndOf(part) <= nowUs)];
         foreach (ClaimPart part in over)
         {
-            TellHoldingEnded(
+            ReportHoldingEnded(
                 part, claim.Lease is null ? HoldingEndReason.MaxHoldPassed : HoldingEndReason.LeaseExpired, context);
         }
         if (claim.Lease is not null)
-            KeepEverybodyOut(claim, context);
+            ApplyLockDelay(claim, context);
         foreach (ClaimPart part in over)
             EndPart(part, claim.Lease is null ? HoldingEnd.MaxHold : HoldingEnd.LeaseExpired, context);
         if (claim.Parts.Count > 0)
             SetEnd(claim);
     }
 
-    private void KeepEverybodyOut(Claim claim, in ApplyContext context)
+    private void ApplyLockDelay(Claim claim, in ApplyContext context)
     {
         if (claim.LockDelayUs == 0)
             return;

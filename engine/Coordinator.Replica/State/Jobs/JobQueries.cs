@@ -2,18 +2,21 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Describes jobs for queries and for the sessions that follow them.</summary>
+/// <summary>
+/// Builds the job descriptions for job queries, and the change notifications for the sessions that have registered a
+/// job.
+/// </summary>
 internal static class JobQueries
 {
-    private const int InstancesMax = 100;
+    private const int MaxInstances = 100;
 
-    public static ErrorCode Answer(CoordinationState state, ListJobs list, long nowUs, QueryAnswer answer)
+    public static ErrorCode Response(CoordinationState state, ListJobs list, long nowUs, QueryAnswer response)
     {
         if (list.Name.Length > 0)
         {
             if (state.Jobs.Find(list.Name) is not { } asked)
                 return ErrorCode.JobNotFound;
-            answer.Jobs.Add(Describe(asked, nowUs, list.Runs, withInstances: true));
+            response.Jobs.Add(Describe(asked, nowUs, list.Runs, withInstances: true));
             return ErrorCode.Ok;
         }
         var page = new StateQueries.Page(list.Limit);
@@ -25,10 +28,10 @@ internal static class JobQueries
             JobInfo info = Describe(jobs.Current, nowUs, list.Runs, withInstances: true);
             if (!page.Takes(info.CalculateSize()))
             {
-                answer.More = true;
+                response.More = true;
                 break;
             }
-            answer.Jobs.Add(info);
+            response.Jobs.Add(info);
         }
         return ErrorCode.Ok;
     }
@@ -37,7 +40,7 @@ internal static class JobQueries
     /// Returns the changes to a session's jobs after the index that it has seen, or <see langword="null"/> if there are
     /// none.
     /// </summary>
-    public static WatchPage? Changes(CoordinationState state, ObserveJobs observe, long nowUs, int bytesMax)
+    public static WatchPage? Changes(CoordinationState state, ObserveJobs observe, long nowUs, int maxBytes)
     {
         if (state.Sessions.Find(observe.SessionId) is not { } session)
             return new WatchPage { Error = ErrorCode.SessionNotFound, Message = ErrorText.Of(ErrorCode.SessionNotFound) };
@@ -49,8 +52,8 @@ internal static class JobQueries
         int bytes = 0;
         for (int i = 0; i < changed.Count; i++)
         {
-            // The watch position is a log index, so all changes of one entry must be on the same page.
-            if (bytes > bytesMax && changed[i].Index != changed[i - 1].Index)
+            // A watch resumes at a log index, so all changes of one log entry must be delivered in the same batch.
+            if (bytes > maxBytes && changed[i].Index != changed[i - 1].Index)
             {
                 page.JobsIndex = changed[i - 1].Index;
                 break;
@@ -69,8 +72,8 @@ internal static class JobQueries
     }
 
     /// <summary>
-    /// Finds the changed jobs. The cost is proportional to the number of changes or of followed jobs, whichever is
-    /// smaller.
+    /// Finds the session's jobs that changed after <paramref name="seenIndex"/>. The cost is proportional to the number
+    /// of changed jobs or to the number of the session's jobs, whichever is smaller.
     /// </summary>
     private static List<(long Index, string Name, Job? Job)> FindChanged(CoordinationState state, Session session, SessionJobs jobs, long seenIndex)
     {
@@ -106,7 +109,7 @@ internal static class JobQueries
         for (int i = job.Past.Count - 1; i >= 0 && info.Runs.Count < runs; i--)
             info.Runs.Add(Describe(job.Past[i], nowUs));
         if (withInstances)
-            info.Instances.Add(job.Followers.Values.Take(InstancesMax).Select(follower => follower.Session.Metadata));
+            info.Instances.Add(job.Followers.Values.Take(MaxInstances).Select(follower => follower.Session.Metadata));
         return info;
     }
 

@@ -35,8 +35,8 @@ internal static class SnapshotHeader
         writer.Int64((long)state.Hash);
         writer.Int64(state.Config.History.CompactedRevision);
         writer.Int64(state.Config.Revision);
-        // A version that does not know one of these fields does not support its level either, and reports that (rule
-        // 25).
+        // The following fields are written only from the feature level that introduced them. An older version never
+        // reads a field that it does not know, because it rejects the snapshot's feature level first (safety rule 25).
         if (state.FeatureLevel >= FeatureLevels.GrantsHeldBack)
             writer.Int64(state.Holdings.HeldBackUntilUs);
         if (state.FeatureLevel >= FeatureLevels.OperatorsAdminister)
@@ -77,12 +77,13 @@ internal static class SnapshotHeader
         TimedRevision oldest = default;
         if (level >= FeatureLevels.TimesOfDay)
         {
-            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.UnixMsMax) };
+            origin = origin with { UnixMs = reader.Int64("the wall-clock time", 0, StateSnapshot.MaxUnixMs) };
             oldest = new TimedRevision(
                 reader.Int64("the oldest revision with a time", 0, origin.Revision),
-                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.UnixMsMax));
+                reader.Int64("the oldest known time", 0, origin.UnixMs == 0 ? 0 : StateSnapshot.MaxUnixMs));
             reader.Require(
-                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision, "the oldest revision with a time is inconsistent with the history.");
+                oldest.UnixMs == 0 ? oldest.Revision == 0 : oldest.Revision >= origin.CompactedRevision,
+                "the oldest revision with a time is inconsistent with the history.");
         }
         GroupMembership membership = ReadMembership(reader);
         try
@@ -189,6 +190,6 @@ internal static class SnapshotHeader
         return ids;
     }
 
-    // The maximum value is excluded, because the next peer ID must be greater than every ID.
+    // Reject long.MaxValue as a peer ID, because the group's next peer ID must be greater than every existing ID.
     private static PeerId ReadPeerId(SnapshotReader reader) => new(reader.Int64("a peer ID", 1, long.MaxValue - 1));
 }

@@ -13,12 +13,16 @@ namespace Coordinator.Replica.State;
 internal static class StateSnapshot
 {
     /// <summary>The end of the year 9999 in Unix milliseconds. Later times cannot be displayed.</summary>
-    public const long UnixMsMax = 253_402_300_799_999;
+    public const long MaxUnixMs = 253_402_300_799_999;
 
-    /// <summary>Writes all sections before the configuration keys, ending with the number of keys.</summary>
-    /// <param name="writeResults">Writes or defers a session's stored request results, which can be numerous.</param>
+    /// <summary>
+    /// Writes all snapshot sections that precede the configuration keys, followed by the number of keys.
+    /// </summary>
+    /// <param name="writeResults">
+    /// Writes a session's stored request results, or records them to be written later. They can be numerous.
+    /// </param>
     /// <param name="writeList">
-    /// Writes or defers another large list. All such lists come after the request results.
+    /// Does the same for another large list, such as the audit log. All such lists come after the request results.
     /// </param>
     public static void WriteUpToConfig(
         CoordinationState state, SnapshotWriter writer, Action<RequestTable> writeResults, Action<ILargeList> writeList)
@@ -69,7 +73,7 @@ internal static class StateSnapshot
 
     /// <summary>Reads a wall-clock time, which is 0 if none was recorded.</summary>
     public static long ReadTimeOfDay(CoordinationState state, SnapshotReader reader, string field) =>
-        state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, UnixMsMax) : 0;
+        state.FeatureLevel >= FeatureLevels.TimesOfDay ? reader.Int64(field, 0, MaxUnixMs) : 0;
 
     public static string ReadLabel(SnapshotReader reader, string field)
     {

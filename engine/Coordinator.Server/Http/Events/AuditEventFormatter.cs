@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Formats the audit log as server-sent events, one per record, with the record number as the id. A client that
-/// reconnects with its last id resumes at the next record.
+/// Formats the audit log as server-sent events. Each audit record becomes one event whose id is the record number. A
+/// client that reconnects with the last id that it received resumes at the next record.
 /// </summary>
 internal sealed class AuditEventFormatter : IWatchEventFormatter
 {
@@ -13,18 +13,19 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
     public bool IsMidEvent => false;
 
     /// <summary>
-    /// Reads the watch from a request. Without a record number, the watch starts at the oldest retained record.
+    /// Creates an audit log watch from the parameters of an HTTP request. If the request has no record number, the
+    /// watch starts at the oldest retained record.
     /// </summary>
     public static Watch ReadWatch(HttpContext context, RequestFields fields)
     {
         if (fields.Has("limit"))
-            fields.Refuse(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
         // Last-Event-ID overrides "after", because a reconnecting browser repeats its original parameters.
         long? after = fields.NonNegativeNumber("after");
         if (EventStreams.LastEventId(context, fields) is { } last)
             after = last;
         if (after == long.MaxValue)
-            fields.Refuse(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"after\" is too large to be the number of an audit record.");
         return new Watch
         {
             Audit = new WatchAudit { FromNumber = after is { } known and < long.MaxValue ? known + 1 : 0 },
@@ -37,8 +38,8 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
         ServerSentEventBuffer text = new();
         if (!_hasBegun || page.Audit.Count == 0)
         {
-            long told = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
-            text.AddEvent("progress", told, ResponseJson.Default.ProgressJson, new(Number: told));
+            long reported = (page.Audit.Count > 0 ? page.Audit[0].Number : page.NextAuditNumber) - 1;
+            text.AddEvent("progress", reported, ResponseJson.Default.ProgressJson, new(Number: reported));
         }
         _hasBegun = true;
         foreach (AuditRecord record in page.Audit)

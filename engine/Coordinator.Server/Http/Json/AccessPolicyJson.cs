@@ -3,7 +3,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Reads and writes the access policy as JSON. The output is valid input.</summary>
+/// <summary>
+/// The JSON form of the access policy. The JSON that the server returns can be sent back unchanged to set the policy.
+/// </summary>
 internal sealed record AccessPolicyJson(
     bool Enabled, long Version, int AuditKept, IEnumerable<RoleJson> Roles, IEnumerable<BindingJson> Bindings, IEnumerable<JsonObject> Quotas)
 {
@@ -64,19 +66,20 @@ internal sealed record AccessPolicyJson(
             if (at >= 0)
                 read.Add(known[at]);
             else
-                fields.Refuse(ErrorCode.InvalidRequest, $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
+                fields.Reject(ErrorCode.InvalidRequest,
+                    $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
         }
         return [.. read];
     }
 
-    /// <summary>Returns the name of a permission or kind as it is written in a policy.</summary>
+    /// <summary>Returns the name of a permission or resource kind as it is written in an access policy.</summary>
     public static string NameOf<T>(T value)
         where T : struct, Enum => value.ToString().ToLowerInvariant();
 
     private static T Checked<T>(RequestFields whole, RequestFields part, T read)
     {
-        if (part.Validate() is { } refusal)
-            whole.Refuse(refusal.Code, refusal.Message);
+        if (part.Validate() is { } rejection)
+            whole.Reject(rejection.Code, rejection.Message);
         return read;
     }
 }

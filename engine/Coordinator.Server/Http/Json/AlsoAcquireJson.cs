@@ -4,8 +4,8 @@ using Google.Protobuf.Collections;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reads and writes the "also" field of an acquire and its response, which lists additional resources that are acquired
-/// atomically with the first.
+/// An element of the "also" field in an acquire request and its response. The field lists additional resources that are
+/// acquired atomically with the main resource.
 /// </summary>
 internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
 {
@@ -15,8 +15,8 @@ internal sealed record AlsoAcquireJson(string Kind, string Name, long? Floor)
         foreach (RequestFields one in fields.List("also"))
         {
             also.Add(ReadOne(one));
-            if (one.Validate() is { } refusal)
-                fields.Refuse(refusal.Code, refusal.Message);
+            if (one.Validate() is { } rejection)
+                fields.Reject(rejection.Code, rejection.Message);
         }
         return also;
     }

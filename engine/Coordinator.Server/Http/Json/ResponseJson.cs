@@ -3,12 +3,12 @@ using System.Text.Json.Serialization;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// The generated serializers of all responses and events. The parameters of a record define the names and the order
-/// of its JSON properties, so renaming one changes the HTTP API. A null property is omitted unless it has JsonIgnore
-/// with the condition Never.
+/// The source-generated JSON serializers for all HTTP responses and events. The parameters of each response record
+/// define the names and the order of its JSON properties, so renaming a parameter changes the HTTP API. A null property
+/// is omitted unless it has JsonIgnore with the condition Never.
 /// </summary>
 /// <remarks>
-/// Serialization-only mode does not support properties of type object or converters on properties.
+/// The serialization-only generation mode does not support properties of type object or converters on properties.
 /// </remarks>
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -20,14 +20,14 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(HoldingResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
 [JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
 [JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastHoldingPageJson)), JsonSerializable(typeof(ProblemJson))]
-[JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RefusalListJson))]
+[JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionListJson))]
 [JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
 [JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]
 [JsonSerializable(typeof(StatusJson)), JsonSerializable(typeof(TokenPageJson)), JsonSerializable(typeof(TransactionResultJson))]
 [JsonSerializable(typeof(VersionJson))]
 internal sealed partial class ResponseJson : JsonSerializerContext;
 
-// The records below are shared by several resources. Each operation sets the properties that apply to it.
+// The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
 internal sealed record SessionResultJson(
     string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
     IEnumerable<HoldingJson>? WaitsFor = null);

@@ -20,14 +20,16 @@ internal static class TransactionJson
         return transaction;
     }
 
-    /// <summary>Reads a list of operations in the format of a transaction's branches.</summary>
+    /// <summary>
+    /// Reads a list of configuration operations, in the format of a transaction's "then" and "else" fields.
+    /// </summary>
     public static List<ConfigOperation> ReadOperations(RequestFields fields, string name) =>
         [.. fields.List(name).Select(operation => Checked(fields, operation, ReadOperation(operation)))];
 
     private static T Checked<T>(RequestFields whole, RequestFields part, T read)
     {
-        if (part.Validate() is { } refusal)
-            whole.Refuse(refusal.Code, refusal.Message);
+        if (part.Validate() is { } rejection)
+            whole.Reject(rejection.Code, rejection.Message);
         return read;
     }
 
@@ -44,7 +46,8 @@ internal static class TransactionJson
                 _ => CompareRelation.Equal,
             },
         };
-        // A second compare target stays unread, so validation rejects it.
+        // Only one of these fields is read. If the request has a second one, that field stays unread and validation
+        // rejects it as unknown.
         if (fields.Has("version"))
         {
             compare.Version = fields.NonNegativeNumber("version") ?? 0;
@@ -67,8 +70,8 @@ internal static class TransactionJson
         }
         else
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
-                "A compare must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
+            fields.Reject(ErrorCode.InvalidRequest,
+                "Each entry in \"compare\" must have one of these fields: version, createRevision, modifyRevision, exists, value, valueBase64.");
         }
 
         return compare;
@@ -85,9 +88,9 @@ internal static class TransactionJson
         if (fields.Has("get"))
             return new ConfigOperation { Get = new ReadKey { Key = fields.Text("get") ?? "" } };
         if (fields.Has("txn") || fields.Has("then"))
-            fields.Refuse(ErrorCode.NestedTransaction, "Transactions cannot be nested.");
+            fields.Reject(ErrorCode.NestedTransaction, "Transactions cannot be nested.");
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "An operation must have one of these fields: put, delete, deletePrefix, get.");
+            fields.Reject(ErrorCode.InvalidRequest, "An operation must have one of these fields: put, delete, deletePrefix, get.");
         return new ConfigOperation();
     }
 
@@ -100,11 +103,11 @@ internal static class TransactionJson
             BindSession = fields.Flag("bindSession") ?? false,
         };
         if (!ConfigResource.IsMediaType(put.ContentType))
-            fields.Refuse(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a valid media type.");
+            fields.Reject(ErrorCode.UnsupportedContentType, $"\"{put.ContentType}\" is not a valid media type.");
         if (ReadValue(fields) is { } value)
             put.Value = value;
         else
-            fields.Refuse(ErrorCode.InvalidRequest, "A put requires \"value\" (text) or \"valueBase64\".");
+            fields.Reject(ErrorCode.InvalidRequest, "A \"put\" operation requires \"value\" (text) or \"valueBase64\".");
         return put;
     }
 
@@ -120,7 +123,7 @@ internal static class TransactionJson
         }
         catch (FormatException)
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "\"valueBase64\" is not valid Base64.");
+            fields.Reject(ErrorCode.InvalidRequest, "\"valueBase64\" is not valid Base64.");
             return ByteString.Empty;
         }
     }

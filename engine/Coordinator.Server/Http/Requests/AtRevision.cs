@@ -5,8 +5,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reads the "revision" or "at" field of a request for earlier settings. A time is resolved to the revision that was
-/// current then, which a response header reports.
+/// Reads the "revision" or "at" field of a request for past configuration values. A time in "at" is resolved to the
+/// revision that was current at that time, and a response header reports that revision.
 /// </summary>
 internal static class AtRevision
 {
@@ -14,28 +14,32 @@ internal static class AtRevision
 
     /// <summary>Determines the requested revision.</summary>
     /// <param name="prefix">The prefix of the requested keys.</param>
-    /// <param name="isKey">Whether <paramref name="prefix"/> is a single key, which then determines the group.</param>
-    /// <returns>The revision, 0 if neither field is present, or null if an error response has been written.</returns>
+    /// <param name="isKey">
+    /// Whether <paramref name="prefix"/> is a single key. If so, the key determines the Raft group to query.
+    /// </param>
+    /// <returns>
+    /// The revision, 0 if the request has neither "revision" nor "at", or null if an error response has been written.
+    /// </returns>
     public static async Task<long?> ReadAsync(HttpContext context, CheckedGateway gateway, RequestFields fields, string prefix, bool isKey = false)
     {
         bool isBoth = fields.Has("at") && fields.Has("revision");
         long revision = fields.PositiveNumber("revision");
         long unixMs = fields.UnixMilliseconds("at");
         if (isBoth)
-            fields.Refuse(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
+            fields.Reject(ErrorCode.InvalidRequest, "Specify either \"revision\" or \"at\", but not both.");
         if (unixMs == 0)
             return revision;
         fields.ReadGroup(gateway.Groups);
         Query query = new() { FindRevision = new FindRevision { UnixMs = unixMs, Prefix = prefix } };
         int? group = isKey ? GroupOfName.Of(prefix, gateway.Groups) : fields.RequestedGroup;
-        QueryAnswer answer = await gateway.QueryAsync(group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
-        if (answer.Error != ErrorCode.Ok)
+        QueryAnswer response = await gateway.QueryAsync(group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+        if (response.Error != ErrorCode.Ok)
         {
-            await Problems.WriteAsync(context, answer.Error, ErrorText.WithOldestTime(answer), answer.LeaderHint);
+            await Problems.WriteAsync(context, response.Error, ErrorText.WithOldestTime(response), response.LeaderHint);
             return null;
         }
-        Answers.SetHeader(context, Header, answer.Revision);
-        return answer.Revision;
+        Replies.SetHeader(context, Header, response.Revision);
+        return response.Revision;
     }
 
     public static string TextOf(long unixMs) =>

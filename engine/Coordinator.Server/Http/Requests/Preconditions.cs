@@ -4,10 +4,13 @@ using Microsoft.Extensions.Primitives;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>The preconditions of a PUT or DELETE of a key. A value of 0 means that the key must not exist.</summary>
+/// <summary>
+/// The preconditions of a PUT or DELETE request for a configuration key. An expected version or revision of 0 means
+/// that the key must not exist.
+/// </summary>
 /// <remarks>
-/// They come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or from the
-/// fields expectedVersion and expectedRevision.
+/// The preconditions come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or
+/// from the fields expectedVersion and expectedRevision.
 /// </remarks>
 internal readonly record struct Preconditions(long? Version, long? ModifyRevision)
 {
@@ -20,12 +23,12 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
             return new Preconditions(version, revision);
         if (match.Count + noneMatch.Count > 1 || revision is not null)
         {
-            fields.Refuse(ErrorCode.InvalidRequest,
+            fields.Reject(ErrorCode.InvalidRequest,
                 "Specify only one of If-Match, If-None-Match and \"expectedRevision\".");
         }
         else if (noneMatch.Count == 1 && noneMatch[0] != "*")
         {
-            fields.Refuse(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
+            fields.Reject(ErrorCode.InvalidRequest, "If-None-Match supports only *, which requires that the key does not exist.");
         }
         else if (noneMatch.Count == 1)
         {
@@ -37,13 +40,14 @@ internal readonly record struct Preconditions(long? Version, long? ModifyRevisio
         }
         else
         {
-            fields.Refuse(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
+            fields.Reject(ErrorCode.InvalidRequest, $"If-Match: {match[0]} is not a valid ETag of a key. Expected a revision in quotes.");
         }
 
         return default;
     }
 
-    // "*" and lists are not supported, because the group compares against a single revision.
+    // If-Match with "*" or with a list of ETags is not supported, because a write can be conditional on only one
+    // revision.
     private static long? RevisionOf(string? tag) =>
         tag is ['"', .. var digits, '"']
         && long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision > 0

@@ -8,12 +8,12 @@ internal static class RequestBody
 {
     /// <summary>Reads the body.</summary>
     /// <returns>
-    /// The body, or null if it exceeds <paramref name="bytesMax"/>, in which case the rest is left unread.
+    /// The body, or null if it exceeds <paramref name="maxBytes"/>, in which case the rest is left unread.
     /// </returns>
-    public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int bytesMax)
+    public static async Task<ReadOnlyMemory<byte>?> ReadAsync(HttpContext context, int maxBytes)
     {
         long? stated = context.Request.ContentLength;
-        if (stated > bytesMax)
+        if (stated > maxBytes)
             return null;
         if (stated == 0)
             return ReadOnlyMemory<byte>.Empty;
@@ -22,13 +22,14 @@ internal static class RequestBody
         while (true)
         {
             ReadResult read = await ReadSomeAsync(reader, context.RequestAborted);
-            bool tooLarge = body.WrittenCount + read.Buffer.Length > bytesMax;
+            bool tooLarge = body.WrittenCount + read.Buffer.Length > maxBytes;
             if (!tooLarge)
             {
                 foreach (ReadOnlyMemory<byte> segment in read.Buffer)
                     body.Write(segment.Span);
             }
-            // Consume the bytes instead of only examining them, because HTTP/2 flow control depends on consumed bytes.
+            // Mark the bytes as consumed instead of only as examined, because HTTP/2 flow control lets the client send
+            // more only after bytes are consumed.
             reader.AdvanceTo(read.Buffer.End);
             if (tooLarge)
                 return null;
@@ -45,7 +46,8 @@ internal static class RequestBody
         }
         catch (IOException e) when (e.InnerException is OverflowException)
         {
-            // Kestrel reports an overflowing chunk size this way. It reports all other framing errors as a bad request.
+            // Kestrel throws IOException when a chunk size overflows. Convert it to BadHttpRequestException, which
+            // Kestrel throws for all other framing errors.
             throw new BadHttpRequestException(e.Message, StatusCodes.Status400BadRequest, e);
         }
     }

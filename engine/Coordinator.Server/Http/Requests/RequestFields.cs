@@ -6,39 +6,43 @@ namespace Coordinator.Server.Http;
 internal enum FieldKind { Text, Number, Flag, List, Texts, Other }
 
 /// <summary>The value of one request field.</summary>
-/// <param name="Text">The string, the number's digits as sent, or "true" or "false".</param>
-/// <param name="Items">The elements of a list of objects.</param>
-/// <param name="Texts">The elements of a list of strings. An empty list is valid as either kind.</param>
+/// <param name="Text">
+/// The value as text: the string itself, the digits of a number as sent, or "true" or "false".
+/// </param>
+/// <param name="Items">The elements, if the value is a list of objects.</param>
+/// <param name="Texts">
+/// The elements, if the value is a list of strings. An empty list is valid as either kind of list.
+/// </param>
 internal readonly record struct RequestField(
     FieldKind Kind, string Text, IReadOnlyList<RequestFields>? Items = null, IReadOnlyList<string>? Texts = null);
 
 /// <summary>The named fields of one request, from its JSON body or query string.</summary>
 /// <remarks>
-/// Only the first error is kept, and values that are read after it must not be used. If <see cref="Validate"/> returns
-/// null, every field was known, of the right type and in range.
+/// Only the first validation error is kept, and values that are read after an error must not be used. If
+/// <see cref="Validate"/> returns null, every field was known, of the right type and in range.
 /// </remarks>
 /// <param name="untyped">
-/// Whether all values are text, as in a query string, so that digits are accepted as a number.
+/// Whether all values are text, as in a query string. If true, a string of digits is accepted as a number.
 /// </param>
 internal sealed class RequestFields(Dictionary<string, RequestField> fields, bool untyped)
 {
-    private RequestRefusal? _problem;
+    private RequestRejection? _problem;
     private string _groupNamedBy = "";
 
     /// <summary>
-    /// The group that the request specifies through a session id or the "group" field, or null if the names in the
-    /// request determine it.
+    /// The Raft group that the request specifies through a session id or the "group" field. Null if the group is
+    /// derived from the resource names or keys in the request.
     /// </summary>
     public int? RequestedGroup { get; private set; }
 
     /// <summary>
-    /// Returns the first error, an error for an unread field, or null if the request is valid. Call this after reading
-    /// all fields.
+    /// Returns the first validation error, or null if the request is valid. A field that has not been read is reported
+    /// as unknown, so call this method after reading all fields.
     /// </summary>
-    public RequestRefusal? Validate()
+    public RequestRejection? Validate()
     {
         if (_problem is null && fields.Keys.Order(StringComparer.Ordinal).FirstOrDefault() is { } unknown)
-            Refuse(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
+            Reject(ErrorCode.InvalidRequest, $"Unknown field \"{unknown}\".");
         return _problem;
     }
 
@@ -53,10 +57,10 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return 0;
         if (field.Kind is FieldKind.Text or FieldKind.Number && IsCount(field.Text, out long id))
             return id;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
+        return Reject(ErrorCode.InvalidRequest, $"\"{name}\" is not a valid id. Expected a positive integer.");
     }
 
-    /// <summary>Reads a session id, which also determines the group.</summary>
+    /// <summary>Reads a session id and sets <see cref="RequestedGroup"/> to the session's Raft group.</summary>
     /// <param name="groups">The number of groups in the cluster.</param>
     /// <returns>The id, or 0 if an optional field is missing.</returns>
     public long Session(string name, bool required, int groups)
@@ -64,12 +68,15 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (!Take(name, required, ErrorCode.InvalidRequest, out RequestField field))
             return 0;
         if (field.Kind is not (FieldKind.Text or FieldKind.Number) || SessionIdFormat.Parse(field.Text, groups) is not { } session)
-            return Refuse(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
+            return Reject(ErrorCode.InvalidRequest, $"\"{name}\": {SessionIdFormat.Allowed(groups)}");
         RequireGroup(session.Group, $"session {field.Text}");
         return session.Id;
     }
 
-    /// <summary>Reads the "group" field, for requests that have no name to determine the group.</summary>
+    /// <summary>
+    /// Reads the "group" field, which selects the Raft group for a request that has no resource name or key to derive
+    /// the group from.
+    /// </summary>
     public void ReadGroup(int groups)
     {
         if (NonNegativeNumber("group") is not { } group)
@@ -77,15 +84,19 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (group < groups)
             RequireGroup((int)group, "\"group\"");
         else
-            Refuse(ErrorCode.InvalidRequest, groups == 1 ? "\"group\" must be 0 because the cluster has only one group." : $"\"group\" must be from 0 to {groups - 1}.");
+            Reject(ErrorCode.InvalidRequest, groups == 1
+                ? "\"group\" must be 0 because the cluster has only one group."
+                : $"\"group\" must be from 0 to {groups - 1}.");
     }
 
-    /// <summary>Assigns the request to a group, and rejects it if it already specifies another group.</summary>
+    /// <summary>
+    /// Assigns the request to a Raft group. The request is rejected if it was already assigned to a different group.
+    /// </summary>
     /// <param name="by">The part of the request that specifies the group, for the error message.</param>
     public void RequireGroup(int group, string by)
     {
         if (RequestedGroup is { } named && named != group)
-            Refuse(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
+            Reject(ErrorCode.SpansGroups, $"A request cannot span groups, but {_groupNamedBy} refers to group {named} and {by} refers to group {group}.");
         (RequestedGroup, _groupNamedBy) = (group, by);
     }
 
@@ -97,7 +108,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return 0;
         if (IsNumber(field) && IsCount(field.Text, out long count) && count <= max)
             return count;
-        return Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
+        return Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be an integer from 1 to {max}.");
     }
 
     public string? Text(string name)
@@ -106,7 +117,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Kind == FieldKind.Text)
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a string.");
         return null;
     }
 
@@ -116,7 +127,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         string text = Text(name) ?? "";
         if (problemOf(text) is { } problem)
-            Refuse(code, $"\"{name}\": {problem}");
+            Reject(code, $"\"{name}\": {problem}");
         return text;
     }
 
@@ -127,7 +138,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (IsNumber(field) && (field.Text == "0" || IsCount(field.Text, out _)))
             return long.Parse(field.Text, NumberStyles.None, CultureInfo.InvariantCulture);
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a non-negative integer.");
         return null;
     }
 
@@ -137,7 +148,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         if (field.Text is "true" or "false" && (field.Kind == FieldKind.Flag || untyped))
             return field.Text == "true";
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be true or false.");
         return null;
     }
 
@@ -149,7 +160,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return [];
         if (field.Items is { } items)
             return items;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of objects.");
         return [];
     }
 
@@ -161,14 +172,14 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return [];
         if (field.Texts is { } texts)
             return texts;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a list of strings.");
         return [];
     }
 
     /// <summary>Returns whether the field is present, without marking it as read.</summary>
     public bool Has(string name) => fields.ContainsKey(name);
 
-    /// <summary>Reads the "kind" field of a grant.</summary>
+    /// <summary>Reads the "kind" field, which is "lock", "semaphore", "election" or "lease".</summary>
     /// <returns>The kind, or null if the field is missing.</returns>
     public HoldingKind? Kind()
     {
@@ -176,7 +187,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return null;
         HoldingKind? kind = HoldingJson.KindOf(name);
         if (kind is null)
-            Refuse(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
+            Reject(ErrorCode.InvalidRequest, "\"kind\" must be one of: lock, semaphore, election, lease.");
         return kind;
     }
 
@@ -188,7 +199,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return choices[0];
         if (field.Kind is FieldKind.Text or FieldKind.Flag && choices.Contains(field.Text))
             return field.Text;
-        Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
+        Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be one of: {string.Join(", ", choices!)}.");
         return choices[0];
     }
 
@@ -206,7 +217,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             return (long)Math.Ceiling(seconds * 1_000_000);
         }
 
-        Refuse(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
+        Reject(code, $"\"{name}\" must be a number of seconds from {min.TotalSeconds} to {max.TotalSeconds}.");
         return null;
     }
 
@@ -220,7 +231,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
             field.Text, "yyyy-MM-ddTHH:mm:ss.FFFFFFFK", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time);
         return isTime && field.Kind == FieldKind.Text && time > DateTimeOffset.UnixEpoch
             ? time.ToUnixTimeMilliseconds()
-            : Refuse(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
+            : Reject(ErrorCode.InvalidRequest, $"\"{name}\" must be a time after 1970 in the format 2026-12-31T02:00:00Z.");
     }
 
     /// <summary>
@@ -230,9 +241,9 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     public bool TryTakeWord(string name, string word) =>
         fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);
 
-    public long Refuse(ErrorCode code, string message)
+    public long Reject(ErrorCode code, string message)
     {
-        _problem ??= new RequestRefusal(code, message);
+        _problem ??= new RequestRejection(code, message);
         return 0;
     }
 
@@ -240,7 +251,7 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     {
         bool found = fields.Remove(name, out field);
         if (!found && required)
-            Refuse(code, $"\"{name}\" is missing.");
+            Reject(code, $"\"{name}\" is missing.");
         return found;
     }
 

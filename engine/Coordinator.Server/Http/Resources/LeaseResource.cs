@@ -5,7 +5,9 @@ using Google.Protobuf;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves /v1/leases: list, get, acquire, renew and release. Leases need no session.</summary>
+/// <summary>
+/// Serves /v1/leases, which lists, describes, acquires, renews and releases leases. Leases need no session.
+/// </summary>
 internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions options)
 {
     private readonly HoldingQueryResource _pages = new(gateway, HoldingKind.Lease);
@@ -29,7 +31,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
+            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
                 ? new(name, LeaseId: JsonFormat.Id(result.Token), Released: true)
                 : new(name, LeaseId: JsonFormat.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonFormat.Seconds(result.TtlUs)));
         }
@@ -49,7 +51,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
     {
         long? ttlUs = fields.Microseconds("ttlSeconds", ErrorCode.InvalidTtl, Limits.TtlMin, Limits.TtlMax);
         if (ttlUs is null)
-            fields.Refuse(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
+            fields.Reject(ErrorCode.InvalidTtl, "\"ttlSeconds\" is missing.");
         var acquire = new AcquireLease
         {
             Name = name,
@@ -64,7 +66,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             if (Guid.TryParse(nonce, out Guid known))
                 acquire.Nonce = ByteString.CopyFrom(known.ToByteArray(bigEndian: true));
             else
-                fields.Refuse(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
+                fields.Reject(ErrorCode.InvalidRequest, "\"nonce\" must be a UUID.");
         }
         return new Command { AcquireLease = acquire };
     }

@@ -5,13 +5,13 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/holdings and /v1/keys, which search grants of all kinds and configuration keys by part of a name. A
-/// response is returned quickly regardless of the amount of data, with a cursor to continue from.
+/// Serves the searches by part of a name. /v1/holdings searches locks, semaphores, elections and leases, and /v1/keys
+/// searches configuration keys. Each request has a time limit and returns a cursor from which the search can continue.
 /// </summary>
 internal sealed class SearchResource(CheckedGateway gateway)
 {
     /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(200);
 
     public IReadOnlyList<HttpRoute> Routes =>
     [
@@ -34,8 +34,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
         {
             (find.AfterName, find.AfterKind, find.Limit) = (from.Name, from.Kind, limit);
             return new Query { FindHoldings = find };
-        }, answer => answer.Locks.Count, answers => new(Holdings: answers.SelectMany(
-            answer => answer.Locks, (answer, info) => HoldingJson.Of(gateway.SessionsOf(answer.Position), info, withKind: true))));
+        }, response => response.Locks.Count, responses => new(Holdings: responses.SelectMany(
+            response => response.Locks, (response, info) => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
     }
 
     private async Task FindKeysAsync(HttpContext context, RequestTarget target)
@@ -51,13 +51,14 @@ internal sealed class SearchResource(CheckedGateway gateway)
         {
             (find.AfterKey, find.Limit) = (from.Name, limit);
             return new Query { FindKeys = find };
-        }, answer => answer.Entries.Count, answers => new(Keys: answers.SelectMany(
-            answer => answer.Entries,
-            (answer, entry) => new ConfigEntryJson(gateway.SessionsOf(answer.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
+        }, response => response.Entries.Count, responses => new(Keys: responses.SelectMany(
+            response => response.Entries,
+            (response, entry) => new ConfigEntryJson(gateway.SessionsOf(response.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
     }
 
     /// <summary>
-    /// Queries the groups in order, or only the requested group, until the page is full or the time limit is reached.
+    /// Searches the Raft groups in order until the page of results is full or the time limit is reached. If the request
+    /// identifies a single group, only that group is searched.
     /// </summary>
     private async Task SearchAsync(
         HttpContext context, RequestFields fields, string prefix, Func<SearchCursor, int, Query> ask,
@@ -69,39 +70,39 @@ internal sealed class SearchResource(CheckedGateway gateway)
         long seenIndex = HttpQueries.SeenIndex(context, fields);
         SearchCursor from = SearchCursor.Read(fields, gateway.Groups);
         fields.ReadGroup(gateway.Groups);
-        if (fields.Validate() is { } refusal)
+        if (fields.Validate() is { } rejection)
         {
-            await Problems.WriteAsync(context, refusal);
+            await Problems.WriteAsync(context, rejection);
             return;
         }
 
-        // The first segment of a name determines its group, so a prefix that contains the whole segment needs only that
-        // group.
+        // The first segment of a name determines its Raft group. If the prefix contains that whole segment, only one
+        // group has to be searched.
         int? only = fields.RequestedGroup ?? GroupOfName.OfPrefix(prefix, gateway.Groups);
         SearchCursor? next = only is { } one && from.Group != one ? new SearchCursor(one, default, "") : from;
-        List<QueryAnswer> answers = [];
+        List<QueryAnswer> responses = [];
         long began = Stopwatch.GetTimestamp();
         do
         {
             Query query = ask(next.Value, left);
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
-            QueryAnswer answer = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
-            if (answers.Count == 0 && only is not null)
-                Answers.SetPositionHeaders(context, answer.Position);
-            if (answer.Error != ErrorCode.Ok)
+            QueryAnswer response = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+            if (responses.Count == 0 && only is not null)
+                Replies.SetPositionHeaders(context, response.Position);
+            if (response.Error != ErrorCode.Ok)
             {
-                await Problems.WriteAsync(context, answer.Error, answer.Message, answer.LeaderHint);
+                await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
                 return;
             }
-            answers.Add(answer);
-            left -= count(answer);
-            next = answer.More ? new SearchCursor(next.Value.Group, answer.LastKind, answer.LastName)
+            responses.Add(response);
+            left -= count(response);
+            next = response.More ? new SearchCursor(next.Value.Group, response.LastKind, response.LastName)
                 : only is null && next.Value.Group + 1 < gateway.Groups ? new SearchCursor(next.Value.Group + 1, default, "")
                 : null;
         }
-        while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < Patience);
+        while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < WaitTimeout);
 
-        await Answers.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(answers) with { More = next is not null, Next = next?.ToString() });
+        await Replies.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(responses) with { More = next is not null, Next = next?.ToString() });
     }
 }
 

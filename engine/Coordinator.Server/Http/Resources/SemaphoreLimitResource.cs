@@ -4,7 +4,7 @@ using Coordinator.Silo.Http;
 
 namespace Coordinator.Server.Http;
 
-/// <summary>Serves set-limit, which changes the limit of a semaphore that is in use.</summary>
+/// <summary>Serves the set-limit action, which changes the number of permits of a semaphore that is in use.</summary>
 internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfaceOptions options, string path)
 {
     public IReadOnlyList<HttpRoute> Routes =>
@@ -17,6 +17,6 @@ internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfa
         int limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
         command.SetSemaphoreLimit = new SetSemaphoreLimit { Name = name, Limit = limit };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await Answers.WriteAsync(context, ResponseJson.Default.HoldingResultJson, new(name, Limit: limit));
+            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, new(name, Limit: limit));
     }
 }

@@ -19,19 +19,19 @@ internal sealed class StatusResource(CheckedGateway gateway)
     ];
 
     /// <summary>
-    /// Returns whether the request is a health check. Probes have no token and may not know the host name, and they
-    /// learn only whether the silo is serving.
+    /// Returns whether the request is a health check. Health checks skip authentication and the Host check, because
+    /// probes have no token and may not know the host name. A health response reveals only whether the silo is serving.
     /// </summary>
     public static bool IsHealth(HttpContext context) => RequestTarget.Of(context).Segments is ["health", "live" or "started" or "ready"];
 
     private bool IsReady => gateway.Gateways.All(group => group.IsReady);
 
     private Task StatusAsync(HttpContext context) =>
-        Answers.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
+        Replies.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
 
     /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
     public static Task LiveAsync(HttpContext context) =>
-        Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
+        Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
 
     /// <summary>
     /// Handles the startup check. It behaves like the readiness check until the silo is first ready, and always
@@ -40,7 +40,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
     private Task StartedAsync(HttpContext context)
     {
         _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.HasTakenPart()));
-        return _hasBeenReady ? Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("started")) : ReadyAsync(context);
+        return _hasBeenReady ? Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("started")) : ReadyAsync(context);
     }
 
     private Task ReadyAsync(HttpContext context)
@@ -49,10 +49,11 @@ internal sealed class StatusResource(CheckedGateway gateway)
         if (IsReady && !gateway.Gateways.All(group => group.HasTakenPart()))
         {
             return Problems.WriteAsync(
-                context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.", StatusCodes.Status503ServiceUnavailable);
+                context, "Starting", "This server forwards requests, but its own peers are not running yet. Do not stop another server now.",
+                StatusCodes.Status503ServiceUnavailable);
         }
         return IsReady
-            ? Answers.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
+            ? Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
             : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
     }
 
@@ -65,14 +66,14 @@ internal sealed class StatusResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Returns the status of all groups. Sets the position headers only if there is a single group, because a position
-    /// belongs to one group.
+    /// Returns the status of all Raft groups. The log position headers are set only if the cluster has a single group,
+    /// because each group has its own log.
     /// </summary>
     private GroupStatus[] GetStatus(HttpContext context)
     {
         GroupStatus[] groups = [.. gateway.Gateways.Select(group => group.GetStatus())];
         if (groups is [var only])
-            Answers.SetPositionHeaders(context, only);
+            Replies.SetPositionHeaders(context, only);
         return groups;
     }
 }

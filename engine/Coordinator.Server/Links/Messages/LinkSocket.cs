@@ -3,7 +3,10 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The result of reading a message: its frames, no bytes if the connection closed, or an error.</summary>
+/// <summary>
+/// The result of reading one WebSocket message. It contains the message's frames, or an error in <c>Problem</c>. Both
+/// are empty if the connection was closed.
+/// </summary>
 internal readonly record struct LinkRead(ReadOnlyMemory<byte> Bytes, string? Problem);
 
 /// <summary>
@@ -16,7 +19,7 @@ internal sealed class LinkSocket(WebSocket socket, LinkHmac outgoing, LinkHmac i
     private readonly byte[] _incoming = GC.AllocateUninitializedArray<byte>(Limits.MessageBytesMax);
 
     /// <summary>The buffer for the frames of the next message.</summary>
-    public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MessageFramesBytesMax);
+    public Span<byte> OutgoingFrames => _outgoing.AsSpan(0, LinkLimits.MaxMessageFramesBytes);
 
     /// <summary>Sends the next message.</summary>
     /// <param name="count">The number of bytes in <see cref="OutgoingFrames"/>.</param>

@@ -9,23 +9,23 @@ namespace Coordinator.Server.Links;
 /// Reassembles a snapshot from its chunks. It holds at most one snapshot, enforces the size limit, and returns the
 /// snapshot only when it is complete.
 /// </summary>
-internal sealed class SnapshotAssembler(int bytesMax)
+internal sealed class SnapshotAssembler(int maxBytes)
 {
     private Envelope? _envelope;
     private byte[] _data = [];
     private long _id;
     private int _received;
 
-    /// <summary>Starts a snapshot.</summary>
+    /// <summary>Starts receiving a snapshot.</summary>
     /// <param name="problem">Null on success, otherwise a protocol error that makes the link unusable.</param>
-    /// <returns>The snapshot, if it has no data and is therefore complete.</returns>
+    /// <returns>The snapshot if it has no data and is therefore already complete, otherwise null.</returns>
     public Envelope? Begin(SnapshotBegin begin, out string? problem)
     {
         _envelope = null;
         _data = [];
-        if (begin.Bytes < 0 || begin.Bytes > bytesMax)
+        if (begin.Bytes < 0 || begin.Bytes > maxBytes)
         {
-            problem = $"The announced snapshot has {begin.Bytes} bytes, but the limit is {bytesMax}.";
+            problem = $"The announced snapshot has {begin.Bytes} bytes, but the limit is {maxBytes}.";
             return null;
         }
         if (begin.Envelope is null || EnvelopeCodec.FromWire(begin.Envelope, out problem) is not { } envelope)

@@ -8,17 +8,18 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class HostHealth(IHost host, HostStart? start = null)
 {
     /// <summary>
-    /// The name prefix of Coordinator's own health checks. They are ignored, because cluster availability does not
-    /// depend on the settings.
+    /// The name prefix of Coordinator's own health checks. They are ignored when a rollout is evaluated, because the
+    /// cluster's availability does not depend on the application's settings.
     /// </summary>
     private const string ClusterChecks = "coordinator-";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     private readonly IHostApplicationLifetime? _lifetime = host.Services.GetService(typeof(IHostApplicationLifetime)) as IHostApplicationLifetime;
 
     /// <summary>
-    /// Resolved lazily, so that a host that is only built, for example by a tool, does not create the checks.
+    /// The health check service. It is resolved lazily, so that the checks are not created for a host that is built but
+    /// never started, for example by a tool.
     /// </summary>
     private readonly Lazy<HealthCheckService?> _checks = new(() => FindChecks(host));
 
@@ -56,7 +57,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         if (_checks.Value is not { } checks)
             return new Dictionary<string, string>();
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(Patience);
+        limit.CancelAfter(WaitTimeout);
         try
         {
             HealthReport report = await checks
@@ -66,7 +67,7 @@ internal sealed class HostHealth(IHost host, HostStart? start = null)
         }
         catch (OperationCanceledException) when (!stopping.IsCancellationRequested)
         {
-            return new Dictionary<string, string> { ["health checks"] = $"The health checks did not complete within {Patience.TotalSeconds} s." };
+            return new Dictionary<string, string> { ["health checks"] = $"The health checks did not complete within {WaitTimeout.TotalSeconds} s." };
         }
     }
 

@@ -10,31 +10,31 @@ using ConfigEntry = Coordinator.Client.ConfigEntry;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// Handles rollouts for one instance. It validates drafts, applies the rollouts that target its labels, and reverts a
-/// rollout that harms the application.
+/// Handles settings rollouts for one application instance. It validates proposed rollouts (drafts), applies the
+/// rollouts that target the instance's labels, and reverts a rollout that harms the application.
 /// </summary>
 /// <remarks>
 /// The application never keeps settings from a rollout that fails its options validation or makes it unhealthy.
 /// </remarks>
 internal sealed class ReleaseFollower
 {
-    private static readonly TimeSpan CheckPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// How long an instance must stay healthy with a rollout before other instances should receive it.
+    /// How long this instance must stay healthy with a rollout's settings before it reports the rollout as successful.
     /// </summary>
     private static readonly TimeSpan Trial = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a health check must keep failing before the rollout is rejected.</summary>
-    private static readonly TimeSpan UnhealthyMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MaxUnhealthy = TimeSpan.FromSeconds(3);
 
     /// <summary>The time that an application has after startup to become healthy.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LaterLookInterval = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan FarewellMax = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan FirstReportMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FinalReportTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxFirstReport = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
     private readonly CoordinatorConfiguration _configuration;
@@ -52,7 +52,7 @@ internal sealed class ReleaseFollower
     private long _seenRevision;
     private long _lastPublished;
 
-    /// <summary>Creates the follower.</summary>
+    /// <summary>Creates the rollout handler for an application instance.</summary>
     /// <param name="labels">The instance's comma-separated labels, or null if it has none.</param>
     public ReleaseFollower(CoordinatorConfiguration configuration, string prefix, string? labels, ISettingsOnTrial settings, ILogger log)
     {
@@ -109,20 +109,24 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Loads the rollouts for this instance's labels, so that the application starts with them. They can be validated
-    /// only later, when its services exist.
+    /// Loads the rollouts that target this instance's labels, so that the application starts with their settings. The
+    /// rollouts are validated later, when the application's services exist.
     /// </summary>
-    /// <param name="former">The rollouts from the local copy, used if the cluster is unavailable.</param>
-    public async Task StartAsync(CoordinatorConfiguration starting, ConfigSnapshot former, ReadConsistency consistency, TimeSpan patience, CancellationToken stopping)
+    /// <param name="former">
+    /// The rollouts from the local cache file, which are used if the cluster is unavailable.
+    /// </param>
+    public async Task StartAsync(CoordinatorConfiguration starting,
+        ConfigSnapshot former, ReadConsistency consistency, TimeSpan timeout, CancellationToken stopping)
     {
-        // Without labels, rollouts matter only for the local copy, which other instances may share.
+        // An instance without labels is not targeted by any rollout. It needs the rollouts only to keep them current in
+        // the local cache file, which instances with labels may share.
         if (_labels.Length == 0 && former.Entries.Count == 0)
         {
             Start(former);
             return;
         }
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(patience > LookInterval ? patience : LookInterval);
+        limit.CancelAfter(timeout > LookInterval ? timeout : LookInterval);
         try
         {
             Start((await ReadAsync(starting, consistency, limit.Token).ConfigureAwait(false)).Snapshot);
@@ -146,7 +150,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Registers the startup observer in a host that is being built. Does nothing if no rollout applies.
+    /// Registers a <see cref="HostStart"/> in a host that is being built, to detect when the host starts. Does nothing
+    /// if no rollout applies to this instance.
     /// </summary>
     public void Prepare(IServiceCollection services)
     {
@@ -170,19 +175,19 @@ internal sealed class ReleaseFollower
         if (TakenNow() is not { Count: > 0 } started)
             return;
         // Run on the thread pool, because blocking this thread's synchronization context could deadlock.
-        Task.Run(() => CheckAsync(started)).Wait(CheckPatience);
-        // Report now, because the host may never be started and can exit at any time.
+        Task.Run(() => CheckAsync(started)).Wait(CheckTimeout);
+        // Report to the cluster now, because the host may never be started and the process can exit at any time.
         _reporter.Changed(isWaitedFor: true);
     }
 
     /// <summary>
-    /// Waits briefly for the first report. The cluster can detect a crash right after startup only if it knows that
-    /// this instance has a rollout.
+    /// Waits briefly until the cluster has accepted this instance's first report. The cluster can attribute a crash
+    /// right after startup to a rollout only if it knows that this instance uses that rollout.
     /// </summary>
     public void WaitUntilKnown()
     {
         if (TakenNow().Count > 0)
-            _reporter.WhenHeard.Wait(FirstReportMax);
+            _reporter.WhenHeard.Wait(MaxFirstReport);
     }
 
     public async Task RunAsync(CancellationToken stopping)
@@ -202,8 +207,9 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Checks whether the known rollouts are still active before they are merged with the settings of this revision. If
-    /// the read fails, the application uses the base settings until the watch catches up.
+    /// Reads the rollouts again if they are older than the given settings revision, so that a rollout that has ended is
+    /// not applied on top of newer settings. If the read fails, the application runs without the rollouts until the
+    /// watch on them catches up.
     /// </summary>
     public async Task CatchUpAsync(long revision, CancellationToken stopping)
     {
@@ -213,11 +219,11 @@ internal sealed class ReleaseFollower
                 return;
         }
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        limit.CancelAfter(CheckPatience);
+        limit.CancelAfter(CheckTimeout);
         try
         {
             (ConfigSnapshot snapshot, _) = await ReadAsync(_configuration, ReadConsistency.Linearizable, limit.Token).ConfigureAwait(false);
-            if (_settings.IsOfAnother(snapshot))
+            if (_settings.IsFromOtherCluster(snapshot))
                 return;
             lock (_gate)
                 _known.CatchUp(snapshot);
@@ -231,7 +237,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Handles a change of the settings. A published rollout may now be part of the base settings and is then removed.
+    /// Handles a change of the stored settings. A rollout that has been published is now part of the stored settings,
+    /// so it is no longer applied separately.
     /// </summary>
     public void Changed()
     {
@@ -247,13 +254,14 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Sends the final report, so that rollouts do not wait for a stopped instance and a failed startup is reported.
+    /// Sends the final report when the application shuts down, so that rollouts do not wait for this instance. If the
+    /// application failed during startup, the report marks its rollouts as failed.
     /// </summary>
     public void End()
     {
         if (Array.Exists(Applications, one => one.Host is { HasBegun: true, HasStarted: false, IsStopping: false }))
             TakenNow().ForEach(taken => taken.Problem = "The instance failed to start with these settings.");
-        SayFarewell();
+        SendFinalReport();
     }
 
     /// <inheritdoc cref="TakenReleases.RemoveEnded"/>
@@ -266,29 +274,30 @@ internal sealed class ReleaseFollower
         return isChanged;
     }
 
-    private void SayFarewell()
+    private void SendFinalReport()
     {
         bool hasProblem;
         lock (_gate)
             hasProblem = _taken.All.Any(taken => taken.Problem is not null);
         if (!hasProblem && !_reporter.IsHeard)
             return;
-        using CancellationTokenSource limit = new(FarewellMax);
-        Task.Run(() => _reporter.ReportAsync(isLast: true, limit.Token)).Wait(FarewellMax);
+        using CancellationTokenSource limit = new(FinalReportTimeout);
+        Task.Run(() => _reporter.ReportAsync(isLast: true, limit.Token)).Wait(FinalReportTimeout);
     }
 
     /// <summary>
-    /// Sends the final report if the process exits cleanly without disposing its services, so that the exit does not
-    /// count against a rollout.
+    /// Sends the final report if the process exits cleanly without disposing its services. Otherwise, the cluster would
+    /// treat the exit as a crash that the rollout caused.
     /// </summary>
     private void OnProcessExit(object? sender, EventArgs e)
     {
         if (Environment.ExitCode == 0)
-            SayFarewell();
+            SendFinalReport();
     }
 
     /// <summary>
-    /// Restarts the trial when the host begins to start, so that the instance must keep reporting until it is healthy.
+    /// Marks the applied rollouts as not yet proven healthy when the host begins to start. The instance must then stay
+    /// healthy for <see cref="Trial"/> before it reports them as successful.
     /// </summary>
     private void OnStart()
     {
@@ -303,10 +312,10 @@ internal sealed class ReleaseFollower
             foreach (TakenRelease taken in started)
             {
                 string? problem = await FindProblemAsync(taken.Live.Release, hasIt: true, CancellationToken.None).ConfigureAwait(false);
-                await RefuseAsync(taken, problem).ConfigureAwait(false);
+                await RejectAsync(taken, problem).ConfigureAwait(false);
             }
         }
-        // The application's own startup validation still applies.
+        // Only log the failure. The application's own options validation at startup still catches invalid settings.
         catch (Exception e)
         {
             SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -316,7 +325,8 @@ internal sealed class ReleaseFollower
     private ReportInstance Describe()
     {
         long revision = _settings.Revision;
-        // A host that was built but not started may belong to a tool, so do not report its rollouts as on trial yet.
+        // A host that was built but not started may belong to a tool that never runs the application. For such a host,
+        // report only rollouts that have already succeeded or failed.
         bool isIdle = Current is { Host.HasBegun: false };
         lock (_gate)
         {
@@ -328,15 +338,16 @@ internal sealed class ReleaseFollower
                 Labels = { _labels.Take(ClusterRules.ReportedLabelsMax) },
                 Revision = revision,
             };
-            IEnumerable<TakenRelease> told = _taken.All.Where(taken => !isIdle || taken.IsWell || taken.Problem is not null);
-            report.Releases.AddRange(told.Take(ClusterRules.ReportedChecksMax).Select(taken => new InstanceRelease
+            IEnumerable<TakenRelease> reported = _taken.All.Where(taken => !isIdle || taken.IsWell || taken.Problem is not null);
+            report.Releases.AddRange(reported.Take(ClusterRules.ReportedChecksMax).Select(taken => new InstanceRelease
             {
                 Id = taken.Live.Id,
                 Key = taken.Live.Key,
                 OnTrial = taken is { IsWell: false, Problem: null },
                 Problem = Shortened(taken.Problem),
             }));
-            report.Checked.AddRange(_checked.TakeLast(ClusterRules.ReportedChecksMax).Select(one => new CheckedDraft { Id = one.Key, Problem = Shortened(one.Value) }));
+            report.Checked.AddRange(
+                _checked.TakeLast(ClusterRules.ReportedChecksMax).Select(one => new CheckedDraft { Id = one.Key, Problem = Shortened(one.Value) }));
             return report;
         }
     }
@@ -344,10 +355,11 @@ internal sealed class ReleaseFollower
     private static string Shortened(string? problem) =>
         problem is null ? "" : problem.Length <= ClusterRules.ProblemCharactersMax ? problem : problem[..ClusterRules.ProblemCharactersMax];
 
-    private async Task<(ConfigSnapshot Snapshot, string Prefix)> ReadAsync(CoordinatorConfiguration configuration, ReadConsistency consistency, CancellationToken stopping)
+    private async Task<(ConfigSnapshot Snapshot, string Prefix)> ReadAsync(
+        CoordinatorConfiguration configuration, ReadConsistency consistency, CancellationToken stopping)
     {
         int groups = await configuration.CountGroupsAsync(stopping).ConfigureAwait(false);
-        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw Refusal.Of(ErrorCode.SpansGroups, "");
+        string folder = ReleaseNames.FolderOf(_prefix, groups) ?? throw Rejection.Of(ErrorCode.SpansGroups, "");
         ReadOptions options = new() { Consistency = consistency };
         // Include the rollouts of parent prefixes, unless the application is not allowed to read them.
         string wide = folder + _prefix[..(_prefix.IndexOf('/') + 1)], own = folder + _prefix;
@@ -364,16 +376,17 @@ internal sealed class ReleaseFollower
     private async Task FollowAsync(CancellationToken stopping)
     {
         ExponentialBackoff backoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
-        // Wait until the cluster is known to support rollouts. An earlier version's access policy would treat their
-        // keys as another user's.
+        // Wait until the cluster has accepted a report, which shows that it supports rollouts. A cluster of an earlier
+        // version would treat the rollout keys as ordinary keys that this application has no permission to read.
         await _reporter.WhenHeard.WaitAsync(stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (!stopping.IsCancellationRequested)
         {
             try
             {
                 (ConfigSnapshot snapshot, string prefix) = await ReadAsync(_configuration, ReadConsistency.Linearizable, stopping).ConfigureAwait(false);
-                // Ignore the rollouts of a different cluster until its settings have been accepted.
-                if (!_settings.IsOfAnother(snapshot))
+                // If a different cluster has responded, ignore its rollouts until the application has loaded that
+                // cluster's settings.
+                if (!_settings.IsFromOtherCluster(snapshot))
                 {
                     await TakeAsync(() => _known.Replace(snapshot), stopping).ConfigureAwait(false);
                     backoff.Reset();
@@ -388,7 +401,7 @@ internal sealed class ReleaseFollower
             {
                 continue;
             }
-            // Catch every exception and continue, as for the settings themselves.
+            // Catch every exception and retry, because a long-running application must never stop receiving rollouts.
             catch (Exception e)
             {
                 SettingsLog.ReleasesNotRead(_log, _prefix, e.Message);
@@ -399,14 +412,18 @@ internal sealed class ReleaseFollower
 
     private async Task FollowFromAsync(string prefix, long next, CancellationToken stopping)
     {
-        // Instances with labels need progress events, which confirm that a rollout is still active.
+        // Request progress events if the instance has labels. A progress event confirms that a rollout was still active
+        // at that revision.
         WatchOptions options = new() { FromRevision = next, ReportProgress = _labels.Length > 0 };
         await foreach (ConfigUpdate update in _configuration.WatchPrefixAsync(prefix, options, stopping).ConfigureAwait(false))
             await TakeAsync(() => _known.Apply(update), stopping).ConfigureAwait(false);
     }
 
-    /// <summary>Validates drafts and applies or removes rollouts according to the known state.</summary>
-    /// <param name="learn">Updates the known rollouts.</param>
+    /// <summary>
+    /// Updates the known rollouts, validates newly proposed ones, and applies or removes the rollouts that target this
+    /// instance.
+    /// </summary>
+    /// <param name="learn">A callback that updates the known rollouts.</param>
     private async Task TakeAsync(Action learn, CancellationToken stopping)
     {
         List<StoredRelease> drafts;
@@ -434,7 +451,7 @@ internal sealed class ReleaseFollower
                 _checked[draft.Id] = problem;
             _reporter.Changed(isWaitedFor: true);
         }
-        // Refresh first, because a rollout must be validated against the settings that it is based on.
+        // Reload the settings first, because a rollout must be validated against the settings that it is based on.
         if (coming.Count > 0)
             await _settings.RenewAsync().ConfigureAwait(false);
         foreach (LiveRelease one in coming)
@@ -479,21 +496,21 @@ internal sealed class ReleaseFollower
             MergedSettings other = hasIt ? (await _settings.PreviewAsync(others, stopping).ConfigureAwait(false)).Settings : changed;
             return await Task.Run(async () =>
             {
-                // Validate with the current settings first, so that lazily created services capture those and not the
-                // preview.
+                // Validate with the current settings first. Singleton services that the validation creates then capture
+                // the current settings instead of the proposed ones.
                 IReadOnlyList<(string Option, string Problem)> now = await options.FindProblemsAsync().ConfigureAwait(false);
                 IReadOnlyList<(string Option, string Problem)> then = await _settings.SeeAsync(other, options.FindProblemsAsync).ConfigureAwait(false);
                 // Ignore problems that also exist without the rollout.
                 return (hasIt ? now.Except(then) : then.Except(now)).ToList() is { Count: > 0 } problems
                     ? string.Join(' ', problems.Select(one => $"{one.Option}: {one.Problem}"))
                     : null;
-            }, stopping).WaitAsync(CheckPatience, stopping).ConfigureAwait(false);
+            }, stopping).WaitAsync(CheckTimeout, stopping).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
-            return $"The instance did not finish validating its options within {CheckPatience.TotalSeconds} s.";
+            return $"The instance did not finish validating its options within {CheckTimeout.TotalSeconds} s.";
         }
-        // The host was just disposed, so no options remain to be bound.
+        // The application's host has just been disposed, so there are no options left to validate.
         catch (ObjectDisposedException)
         {
             return null;
@@ -514,7 +531,8 @@ internal sealed class ReleaseFollower
             await Task.Delay(taken.IsWell ? LaterLookInterval : LookInterval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stopping.IsCancellationRequested)
                 return;
-            // The rollout is not applied because a read failed, so its trial has not started.
+            // The rollout is not in effect yet, because a read from the cluster failed. Reload the settings and restart
+            // the health observation period.
             if (!Counts(taken.Live.Id))
             {
                 await _settings.RenewAsync().ConfigureAwait(false);
@@ -532,15 +550,17 @@ internal sealed class ReleaseFollower
                 (hasStarted, taken.IsWell) = (true, false);
                 began = Stopwatch.GetTimestamp();
             }
-            IReadOnlyDictionary<string, string> failing = host is { HasStarted: true } ? await FindUnhealthyAsync(host, stopping).ConfigureAwait(false) : before;
+            IReadOnlyDictionary<string, string> failing = host is { HasStarted: true }
+                ? await FindUnhealthyAsync(host, stopping).ConfigureAwait(false)
+                : before;
             if (host is { IsStopping: true } || !IsWatched(taken))
                 return;
             TimeSpan passed = Stopwatch.GetElapsedTime(began);
             if (failing.Keys.Except(before.Keys).FirstOrDefault() is { } check)
             {
                 unhealthySince ??= Stopwatch.GetTimestamp();
-                if (Stopwatch.GetElapsedTime(unhealthySince.Value) >= UnhealthyMax && (!startsWithIt || taken.IsWell || passed >= WarmUp))
-                    await RefuseAsync(taken, $"The instance became unhealthy with these settings. {check}: {failing[check]}").ConfigureAwait(false);
+                if (Stopwatch.GetElapsedTime(unhealthySince.Value) >= MaxUnhealthy && (!startsWithIt || taken.IsWell || passed >= WarmUp))
+                    await RejectAsync(taken, $"The instance became unhealthy with these settings. {check}: {failing[check]}").ConfigureAwait(false);
                 continue;
             }
             unhealthySince = null;
@@ -565,8 +585,11 @@ internal sealed class ReleaseFollower
         }
     }
 
-    /// <summary>Reverts the application to the base settings and reports the problem to the cluster.</summary>
-    private async Task RefuseAsync(TakenRelease taken, string? problem)
+    /// <summary>
+    /// If there is a problem, removes the rollout's changes from the application's settings and reports the problem to
+    /// the cluster.
+    /// </summary>
+    private async Task RejectAsync(TakenRelease taken, string? problem)
     {
         if (problem is null)
             return;
@@ -577,7 +600,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Returns a fingerprint of the rollouts, which changes whenever the local copy must be rewritten.
+    /// Returns a string that identifies the known rollouts and their revisions. When it changes, the local cache file
+    /// must be rewritten.
     /// </summary>
     private string DescribeKept() => string.Join(' ', _known.Entries.Select(entry => $"{entry.Key} {entry.ModifyRevision}"));
 
@@ -601,19 +625,24 @@ internal sealed class ReleaseFollower
             return [.. _taken.All.Where(taken => taken.Problem is null)];
     }
 
-    /// <summary>A host that uses the settings.</summary>
-    /// <param name="Options">The options check, or null for older hosts that do not report their registrations.</param>
+    /// <summary>A .NET host that uses the settings.</summary>
+    /// <param name="Options">
+    /// Validates the host's options. Null if the host builder did not report its service registrations.
+    /// </param>
     private sealed record Application(HostHealth Host, OptionsCheck? Options);
 }
 
-/// <summary>The operations on the application's settings that rollouts need.</summary>
+/// <summary>
+/// The operations on the application's settings that <see cref="ReleaseFollower"/> needs to validate and apply
+/// rollouts.
+/// </summary>
 internal interface ISettingsOnTrial
 {
     /// <summary>The revision up to which all changes have been applied.</summary>
     long Revision { get; }
 
     /// <summary>Returns whether the snapshot is from a different cluster than the application's settings.</summary>
-    bool IsOfAnother(ConfigSnapshot snapshot);
+    bool IsFromOtherCluster(ConfigSnapshot snapshot);
 
     /// <summary>
     /// Returns the settings as they would be with the changes, and a description of any unreadable value (null if all
@@ -621,12 +650,14 @@ internal interface ISettingsOnTrial
     /// </summary>
     Task<(MergedSettings Settings, string? Unreadable)> PreviewAsync(IReadOnlyList<StoredChange> changes, CancellationToken stopping);
 
-    /// <summary>Runs a callback that sees the given settings. Other code is not affected.</summary>
+    /// <summary>
+    /// Runs a callback during which the application's configuration returns the given settings. Code outside the
+    /// callback's asynchronous flow still sees the real settings.
+    /// </summary>
     Task<T> SeeAsync<T>(MergedSettings settings, Func<Task<T>> look);
 
     /// <summary>
-    /// Merges the settings again after the rollouts changed for this instance or for instances that share its local
-    /// copy.
+    /// Recomputes the application's settings and rewrites the local cache file after the active rollouts have changed.
     /// </summary>
     Task RenewAsync();
 }

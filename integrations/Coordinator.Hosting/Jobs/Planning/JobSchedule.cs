@@ -11,11 +11,11 @@ internal sealed class JobSchedule
 {
     public const string Examples = "\"0 2 * * *\" (at 02:00), \"*/5 * * * *\" (every five minutes), \"@hourly\", \"30s\" or \"2h\"";
 
-    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Increasing windows for the backward search. Each window contains only a few occurrences if the previous one
-    /// contained none.
+    /// The increasingly long time spans that are searched to find a schedule's most recent occurrence. A span is
+    /// searched only if the shorter one contained no occurrence, which keeps the number of examined occurrences small.
     /// </summary>
     private static readonly TimeSpan[] Windows =
         [TimeSpan.FromMinutes(1), TimeSpan.FromHours(1), TimeSpan.FromDays(1), TimeSpan.FromDays(32), TimeSpan.FromDays(366), TimeSpan.FromDays(40 * 366)];
@@ -43,7 +43,7 @@ internal sealed class JobSchedule
         TimeZoneInfo zone = FindZone(timeZone);
         if (DurationText.Parse(text) is { } interval)
         {
-            return interval >= IntervalMin
+            return interval >= MinInterval
                 ? new JobSchedule(text, null, interval, zone)
                 : throw new FormatException($"Schedule \"{text}\" is too short. The minimum interval is 1s.");
         }
@@ -113,7 +113,8 @@ internal sealed class JobSchedule
         {
             string hint = fields.Length == 7 ? " The seventh field of Quartz (the year) is not supported." : "";
             throw new FormatException(
-                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six " + $"with the second first.{hint} Examples: {Examples}.");
+                $"Schedule \"{text}\" is invalid. A cron expression has five fields (minute, hour, day of the month, month, day of the week), or six "
+                    + $"with the second first.{hint} Examples: {Examples}.");
         }
         try
         {
@@ -122,7 +123,8 @@ internal sealed class JobSchedule
             {
                 return CronExpression.Parse(text, format);
             }
-            // The expression contains H. Always passing a seed would also randomize macros such as "@daily".
+            // The expression contains the H (hash) character, which needs a seed. The seed is passed only in this case,
+            // because it would also randomize macros such as "@daily".
             catch (MissingSeedException)
             {
                 return CronExpression.Parse(text, format, SeedOf(job));
@@ -130,7 +132,7 @@ internal sealed class JobSchedule
         }
         catch (CronFormatException e)
         {
-            // The end of the message names the field and its allowed values.
+            // Keep only the end of the Cronos message, which names the invalid field and its allowed values.
             string problem = e.Message[(e.Message.IndexOf(". ", StringComparison.Ordinal) + 1)..].Trim();
             throw new FormatException($"Schedule \"{text}\" is not a valid cron expression. {problem}", e);
         }
@@ -147,7 +149,8 @@ internal sealed class JobSchedule
         catch (Exception e) when (e is TimeZoneNotFoundException or InvalidTimeZoneException or System.Security.SecurityException)
         {
             throw new FormatException(
-                $"TimeZone \"{name}\" was not found on this machine. Use a name such as \"Europe/Berlin\". A minimal container image might need the tzdata package.", e);
+                $"TimeZone \"{name}\" was not found on this machine. Use a name such as \"Europe/Berlin\". "
+                + $"A minimal container image might need the tzdata package.", e);
         }
     }
 
