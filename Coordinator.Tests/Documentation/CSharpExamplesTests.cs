@@ -90,7 +90,8 @@ public sealed class CSharpExamplesTests
         return examples.SelectMany((example, index) =>
         {
             // A page can show several versions of a type. The block's own version takes precedence.
-            IEnumerable<SyntaxTree> otherTypes = examples.SelectMany(other => other.Types.Select(type => (Name: type.Identifier.Text, Code: other.Usings + type)))
+            IEnumerable<SyntaxTree> otherTypes = examples
+                .SelectMany(other => other.Types.Select(type => (Name: type.Identifier.Text, Code: other.Usings + type)))
                 .ExceptBy(example.Types.Select(type => type.Identifier.Text), type => type.Name).Select(type => CSharpSyntaxTree.ParseText(type.Code));
             SyntaxTree tree = CSharpSyntaxTree.ParseText(example.Code);
             // A block that only declares types has no entry point (CS5001).

@@ -24,7 +24,8 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
     [Fact]
     public void Every_command_in_the_text_is_valid_apart_from_omitted_arguments()
     {
-        string[] commands = [.. Pages.SelectMany(page => InlineCode().Matches(page.Prose)).SelectMany(code => CommandsIn(code.Groups[1].Value.Replace('\n', ' ')))];
+        string[] commands =
+            [.. Pages.SelectMany(page => InlineCode().Matches(page.Prose)).SelectMany(code => CommandsIn(code.Groups[1].Value.Replace('\n', ' ')))];
 
         Assert.InRange(commands.Length, 30, 1000);
         Assert.All(commands, command => Assert.Empty(ErrorsIn(command, isComplete: false)));
@@ -88,7 +89,8 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
     [GeneratedRegex(@"^(\$.+|[A-Z_]+)$")]
     private static partial Regex Placeholder();
 
-    [GeneratedRegex(@"^(status|sessions|peers$|holders|held|why|audit|jobs|job (show|pause|resume|run-now)|lease|(force|request)-release|config (get|put|rm|ls|history|diff|rollback|releases|instances)|access (get|me)|token ls)")]
+    [GeneratedRegex(@"^(status|sessions|peers$|holders|held|why|audit|jobs|job (show|pause|resume|run-now)|lease|(force|request)-release"
+        + "|config (get|put|rm|ls|history|diff|rollback|releases|instances)|access (get|me)|token ls)")]
     private static partial Regex SelfContained();
 
     /// <summary>Matches commands that name another server, a file or a shell variable, or that read standard input.</summary>

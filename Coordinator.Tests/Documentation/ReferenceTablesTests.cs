@@ -85,7 +85,8 @@ public sealed partial class ReferenceTablesTests
         foreach (var level in events.GroupBy(log => log.Level).OrderBy(level => level.Key == LogLevel.None).ThenByDescending(level => level.Key))
         {
             lines.AddRange(["", $"### {(level.Key == LogLevel.None ? "Variable level" : level.Key)}", ""]);
-            lines.AddRange(level.Select(log => $"- **{log.EventId}** {FormatSpecifier().Replace(log.Message, "").Replace("*", @"\*", StringComparison.Ordinal)}"));
+            lines.AddRange(level.Select(log =>
+                $"- **{log.EventId}** {FormatSpecifier().Replace(log.Message, "").Replace("*", @"\*", StringComparison.Ordinal)}"));
         }
 
         new GeneratedSection(TelemetryPage, "events").AssertLines([.. lines]);
