@@ -114,7 +114,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         {
             "with a negative token",
             new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } },
-            ErrorCode.InvalidRequest,
+            ErrorCode.InvalidRequest
         },
         { "of no session", new Watch { Session = new ObserveSession() }, ErrorCode.InvalidRequest },
         { "of a negative session", new Watch { Session = new ObserveSession { SessionId = -1 } }, ErrorCode.InvalidRequest },
