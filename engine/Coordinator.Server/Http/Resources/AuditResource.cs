@@ -64,6 +64,6 @@ internal sealed record AuditRecordJson(
         record.SessionMetadata, record.Action, record.Name, record.OldVersion, record.NewVersion, Convert.ToHexStringLower(record.Hash.Span));
 }
 
-internal sealed record RejectionListJson(IEnumerable<RejectionJson> Rejections);
+internal sealed record RejectionListJson(IEnumerable<RejectionJson> Refusals);
 
 internal sealed record RejectionJson(string Caller, string Address, string What, string Code, long Count, DateTimeOffset FirstAt, DateTimeOffset LastAt);
