@@ -34,7 +34,7 @@ internal sealed class GeneratedSection(string path, string name)
     /// <summary>Checks a table that has an additional last column, whose text is written in the page.</summary>
     public void AssertDescribedRows(string[] header, IReadOnlyList<string[]> rows)
     {
-        Dictionary<string, string> descriptions = Read().Lines.Skip(2).Select(line => line[1..^1].Split(" | "))
+        Dictionary<string, string> descriptions = Read().Lines.Skip(2).Select(line => line[1..^1].Split('|'))
             .ToDictionary(cells => cells[0].Trim(), cells => cells[^1].Trim());
         string DescriptionOf(string[] row) => descriptions.GetValueOrDefault(row[0], "");
 
