@@ -180,8 +180,10 @@ public sealed class CoordinatorClientOptions
         foreach (string endpoint in endpoints)
         {
             if (!ClientEndpoint.IsValid(endpoint))
+            {
                 throw new ArgumentException(
                     $"{nameof(Endpoints)}: \"{endpoint}\" is not a valid http or https address. Use an address such as {DefaultEndpoint}.");
+            }
         }
         Require(SessionTtl >= Limits.TtlMin && SessionTtl <= Limits.TtlMax, nameof(SessionTtl), SessionTtl,
             $"from {Limits.TtlMin} to {Limits.TtlMax}");

@@ -149,7 +149,9 @@ internal sealed partial class Holdings
     {
         if ((result.Quota is not { Kind: QuotaKind.Holdings } && result.Error != ErrorCode.TooManyHoldings)
             || acquire is not { Caller: not null, Cancel: null })
+        {
             return false;
+        }
         foreach (Holding unused in _unused.MakeRoom())
             GiveBack(unused);
         return acquire.LastSent.Monotonic <= _unused.RoomMadeAt;

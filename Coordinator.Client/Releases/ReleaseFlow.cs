@@ -86,8 +86,10 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         string key = StoredRelease.KeyOf(folder, prefix);
         long revision = await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         if (timeout is { } limit && !await CheckAsync(folder, release, limit, NewOnesWithin, cancellationToken).ConfigureAwait(false))
+        {
             throw Rejection.Of(ErrorCode.ReleaseNotChecked,
                 $"No instance that can validate the settings under \"{prefix}\" is following them. Nothing was rolled out.");
+        }
         // Check for conflicting rollouts again, because validation takes seconds and another rollout might have started
         // in that time.
         if (timeout is not null)
@@ -186,7 +188,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                     .. restored.Select(change => Check.ModifyRevision(change.Key).Is(change.After is null ? 0 : revision))];
             if (await store.ExecuteAsync(checks, [ToStep(key, dropped), .. restored.Select(change => change.ToRestore())],
                 cancellationToken).ConfigureAwait(false) is not null)
+            {
                 return (dropped, release.State == ReleaseState.Published ? [.. release.Changes.Except(restored).Select(change => change.Key)] : []);
+            }
         }
         throw Rejection.Of(ErrorCode.ConditionFailed,
             $"The rollout could not be dropped because other writers keep changing the settings under \"{prefix}\". Try again when they have stopped.");
@@ -357,10 +361,14 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         StoredRelease published = release with { State = ReleaseState.Published };
         if (await store.ExecuteAsync(ChecksOf(key, release, revision),
             [ToStep(key, published), .. release.Changes.Select(change => change.ToStep())], cancellationToken).ConfigureAwait(false) is not null)
+        {
             return published;
+        }
         if (await FindAsync(release.Prefix, cancellationToken).ConfigureAwait(false) is { } now
             && now.Release.Id == release.Id && now.Release.State != release.State)
+        {
             return now.Release.State == ReleaseState.Published ? now.Release : throw WasDropped(now.Release);
+        }
         IReadOnlyList<string> changed = await FindChangedAsync(release, cancellationToken).ConfigureAwait(false);
         throw Rejection.Of(ErrorCode.ConditionFailed, changed.Count == 0
             ? $"Another caller has just rolled out settings under \"{release.Prefix}\"."
@@ -422,8 +430,10 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (rejecting.Count > 0)
                 rejectedAt ??= time.GetTimestamp();
             if (rejectedAt is { } since && (unresponsive.Count == 0 || time.GetElapsedTime(since) > MoreRejectionsWithin))
+            {
                 throw new ReleaseRefusedException(
                     [.. rejecting.Select(instances => new ReleaseRefusal(instances.Checked.Problem, instances.Count, [.. instances.Names]))]);
+            }
             if (reports.GatheredMs + LookInterval.TotalMilliseconds < passed.TotalMilliseconds)
                 return null;
             if (unresponsive.Count == 0 && passed >= (reports.GatheredMs >= AllKnownAfter.TotalMilliseconds ? atLeast : respondsWithin))
@@ -431,7 +441,10 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
             if (unresponsive.Count > 0 && time.GetElapsedTime(began) > timeout)
             {
                 throw Rejection.Of(ErrorCode.ReleaseNotChecked,
-                    $"{unresponsive.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances did not validate the change within {timeout.TotalSeconds:0.#} s, " + $"including {string.Join(", ", unresponsive.SelectMany(instances => instances.Names).Take(5))}. Nothing was rolled out. To skip validation, use coordctl config release --unchecked.");
+                    $"{unresponsive.Sum(instances => instances.Count)} of {concerned.Sum(instances => instances.Count)} instances "
+                    + $"did not validate the change within {timeout.TotalSeconds:0.#} s, "
+                    + $"including {string.Join(", ", unresponsive.SelectMany(instances => instances.Names).Take(5))}. "
+                    + "Nothing was rolled out. To skip validation, use coordctl config release --unchecked.");
             }
             await PauseAsync(looked, cancellationToken).ConfigureAwait(false);
         }

@@ -115,8 +115,10 @@ internal sealed partial class OrleansBootstrap(
     {
         PeerDatabase database = await databases.OpenAsync("(shared)", cancellationToken);
         if (await database.ReadSiloAsync(cancellationToken) is { } silo)
+        {
             throw new GroupStartException(
                 $"The database cannot be shared by all peers, because it already belongs to the silo or named database {silo.SiloId}.");
+        }
         if (await database.ReadClusterAsync(cancellationToken) is { } stored)
         {
             if (stored.Groups != options.Groups)

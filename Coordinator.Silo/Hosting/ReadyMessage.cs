@@ -45,8 +45,10 @@ internal static class ReadyMessage
         if (isPowerShell && authority is not null)
             curl += " --ssl-no-revoke";
         if (options.RequireAuthentication)
+        {
             curl += $" -H \"Authorization: "
                 + $"Bearer {(token is not null ? $"$(cat {Named(token)})" : isPowerShell ? "$env:COORDINATOR_TOKEN" : "$COORDINATOR_TOKEN")}\"";
+        }
         const string Json = "-H 'Content-Type: application/json' -d";
         string lockCommand = isPowerShell
             ? $"$id = (@{{ ttlSeconds = 60; namespace = 'orders' }} | ConvertTo-Json | {curl} {url}/v1/sessions {Json} '@-' | ConvertFrom-Json).sessionId; "

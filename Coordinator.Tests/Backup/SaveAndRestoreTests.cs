@@ -26,6 +26,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     private readonly PostgresServer _server = server;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_restored_group_keeps_the_configuration_and_grants_higher_tokens_after_the_grace_period()
     {
         CommandAnswer put = await PutAsync("colour");
@@ -172,6 +173,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Recovery_rejects_the_database_of_a_running_silo()
     {
         var rejected = await Assert.ThrowsAsync<RecoveryException>(ReadAsync);

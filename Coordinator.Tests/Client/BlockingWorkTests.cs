@@ -18,6 +18,7 @@ public sealed class BlockingWorkTests
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task An_application_keeps_its_lock_while_its_thread_pool_is_starved() => HoldAsync(TimeSpan.FromSeconds(1), async (silo, program) =>
     {
         int keepAlives = 0;
@@ -39,6 +40,7 @@ public sealed class BlockingWorkTests
     });
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() =>
         HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {

@@ -74,6 +74,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_a_response_a_leadership_transfer_has_an_unknown_outcome_and_DescribeAsync_times_out()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();

@@ -247,6 +247,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_half_open_connection_is_detected_and_the_client_fails_over_to_the_next_server()
     {
         FakeCluster cluster = new();
@@ -267,6 +268,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Requests_to_an_unresponsive_server_time_out_with_its_address_in_the_message()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -280,6 +282,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_write_without_a_response_has_an_unknown_outcome()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -307,6 +310,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_message_over_the_size_limit_closes_the_connection()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();

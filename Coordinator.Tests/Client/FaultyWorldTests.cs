@@ -10,6 +10,7 @@ public sealed class FaultyWorldTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [Trait("Category", "Slow")]
     public void No_two_clients_believe_they_hold_the_same_lock_and_no_lock_or_waiting_request_leaks(int part) =>
         TestSeeds.Run(part * 1000, 60, Play);
 

@@ -233,6 +233,7 @@ public sealed class LocalQueueTests
     [Theory]
     [InlineData(1024, 3000)]
     [InlineData(4, 30)]
+    [Trait("Category", "Slow")]
     public void Readers_beyond_the_reentry_limit_wait_in_the_client(int limit, int readers)
     {
         MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { ReentriesPerHolding = limit });

@@ -47,13 +47,12 @@ public sealed class SharedReadersTests
         MachineHost client = cluster.Add();
         Holding brief = Take(cluster, client, BriefRead);
         Holding lasting = Take(cluster, client, Read);
-        object writer = cluster.Submit(cluster.Add(), new AcquireOperation("a", Timeout.InfiniteTimeSpan));
+        cluster.Submit(cluster.Add(), new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         cluster.Pass(Short * 2);
 
         Assert.Equal([brief], client.LostHoldings);
         Assert.Equal(1, cluster.Group.State.HoldingCount);
         cluster.Submit(client, new ReleaseOperation(lasting));
-        Assert.NotNull(writer);
         Assert.False(cluster.Group.Lock("a")!.Holders[0].Shared);
     }
 

@@ -95,6 +95,7 @@ public sealed class SingleSessionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public async Task A_session_stays_usable_while_it_waits_a_long_time_to_win_an_election(bool isCutOff)
     {
         await using TestCluster cluster = new();

@@ -12,6 +12,7 @@ public sealed class StreamPropertyTests
     /// of the consumer.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_watch_delivers_every_revision_whole_once_and_in_order_regardless_of_batching_and_failures()
     {
         int putOff = 0;

@@ -271,6 +271,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_unresponsive_server_leaves_time_to_try_the_other_endpoints()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
@@ -284,6 +285,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Lease_acquire_exits_with_the_unknown_outcome_code_if_the_server_does_not_respond()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
@@ -308,6 +310,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Past_values_and_lock_holders_can_be_queried_by_time()
     {
         CoordinatorConfiguration configuration = group.Client.Configuration;
@@ -392,6 +395,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Slow")]
     public async Task A_command_is_resolved_through_PATH_and_not_from_the_current_directory(bool hasOthers)
     {
         string path = Directory.CreateDirectory(Path.Combine(_folder, "bin")).FullName;
@@ -410,6 +414,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task With_a_minimum_hold_time_only_the_first_of_several_machines_runs_the_command()
     {
         string[] job = ["lock", "jobs/once", "--at-least", "10m", "--", "true"];
@@ -433,6 +438,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
 
     /// <summary>Simulates two machines that run the same crontab line.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_same_crontab_line_on_two_machines_runs_once_and_again_only_if_its_machine_dies()
     {
         string report = Path.Combine(_folder, "report"), done = Path.Combine(_folder, "done");
@@ -472,6 +478,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_job_that_exceeds_its_time_limit_is_terminated_and_its_command_fails()
     {
         string[] line = ["job", "run", "reports/slow", "--schedule", "@daily", "--time-limit", "300ms", "--", "sleep", "600"];
@@ -608,6 +615,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData("token", "ls")]
     [InlineData("holders")]
+    [Trait("Category", "Slow")]
     public async Task Without_a_quorum_the_error_reports_NoQuorum_and_does_not_blame_the_endpoint(params string[] words)
     {
         HttpMemoryGateway leaderless = new()
@@ -655,6 +663,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Slow")]
     public async Task A_running_command_survives_the_revocation_of_its_access_token_only_if_the_token_file_was_updated(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";

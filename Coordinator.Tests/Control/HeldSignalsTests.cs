@@ -42,6 +42,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     /// </summary>
     [Theory]
     [MemberData(nameof(Systems))]
+    [Trait("Category", "Slow")]
     public async Task The_lock_is_held_until_a_slow_child_process_exits_despite_repeated_termination_signals(bool isMac)
     {
         string started = Path.Combine(_folder, "started");
@@ -70,6 +71,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
 
     [Theory]
     [MemberData(nameof(Systems))]
+    [Trait("Category", "Slow")]
     public async Task A_command_that_exits_normally_releases_the_lock_even_if_it_leaves_a_background_process(bool isMac)
     {
         string started = Path.Combine(_folder, "left");
@@ -139,6 +141,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_job_that_is_signaled_after_its_time_limit_has_passed_is_not_retried()
     {
         for (int tries = 0; !await StopLateAsync($"limit{tries}"); tries++)

@@ -44,7 +44,7 @@ public sealed class BackupTests
         // A second restore must fail, because it would overwrite the data that the first restore created.
         await using SiloProcess twice = SiloProcess.Start(after, "--restore", file);
         Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
-        Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
+        Assert.Contains("start without --restore", twice.Output, StringComparison.OrdinalIgnoreCase);
     }
 
     [Fact]

@@ -115,6 +115,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     /// lock.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_upgrade_canceled_just_as_it_is_granted_leaves_either_the_read_lock_or_the_write_lock()
     {
         IDistributedUpgradeableReaderWriterLock ours = _provider.CreateUpgradeableReaderWriterLock("race");

@@ -81,6 +81,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Locks_support_reentry_and_a_maximum_hold_time()
     {
         SiloHome home = running.Home;
@@ -194,6 +195,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Automatically_renewed_leases_stay_held_and_manual_leases_expire_without_renewal()
     {
         SiloHome home = running.Home;

@@ -76,7 +76,7 @@ public sealed class RestoredClusterTests : IDisposable
         await cluster.Silo(silo).StopAsync();
         SiloProcess again = cluster.Start(silo);
         Assert.Equal((int)ExitCode.GroupNotStarted, await again.ExitAsync());
-        Assert.Contains("Start without --restore", again.Output, StringComparison.Ordinal);
+        Assert.Contains("start without --restore", again.Output, StringComparison.OrdinalIgnoreCase);
         cluster.Args = _ => [$"--Coordinator:Groups={Groups}"];
         await cluster.Start(silo).ReadyAsync();
     }

@@ -471,6 +471,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_save_waits_for_another_transaction_under_the_same_lock_up_to_the_command_timeout_of_the_context()
     {
         await using NpgsqlConnection first = await Source.OpenConnectionAsync();

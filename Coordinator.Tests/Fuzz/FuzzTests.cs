@@ -81,6 +81,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_fuzzer_detects_a_server_that_throws_during_a_query()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();

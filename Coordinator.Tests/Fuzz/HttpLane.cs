@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Fuzz;
 /// <summary>A client that sends fuzzed HTTP requests one at a time and checks the responses.</summary>
 internal sealed class HttpLane(FuzzTarget target) : IDisposable
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(30);
     // How long to wait for a response before the client closes its sending side. Kestrel does not respond after that.
     private static readonly TimeSpan ResponseTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(50);
@@ -43,7 +43,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
     private async Task<bool> AskAsync(HttpCase sent, bool reused, FuzzCounts counts)
     {
         await ConnectAsync();
-        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : WaitTimeout);
+        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : ResponseTimeout);
         Task sending = SendAsync(_tcp!, sent.Bytes);
         try
         {
@@ -68,7 +68,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new FuzzFinding($"No response within {WaitTimeout.TotalSeconds} s.");
+            throw new FuzzFinding($"No response within {ResponseTimeout.TotalSeconds} s.");
         }
         catch (EndOfStreamException e)
         {
@@ -92,7 +92,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
     {
         using TcpClient tcp = await target.ConnectAsync();
         HttpResponseReader reader = new(tcp.GetStream());
-        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : WaitTimeout);
+        using CancellationTokenSource deadline = new(sent.MayWait ? WaitTimeout : ResponseTimeout);
         Task sending = SendAsync(tcp, sent.Bytes);
         bool hasEnded = false;
         void SendNoMore()
@@ -120,7 +120,7 @@ internal sealed class HttpLane(FuzzTarget target) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new FuzzFinding($"The connection is still open after {WaitTimeout.TotalSeconds} s.");
+            throw new FuzzFinding($"The connection is still open after {ResponseTimeout.TotalSeconds} s.");
         }
         // Kestrel also aborts a response if the client has closed its sending side.
         catch (EndOfStreamException e) when (!Volatile.Read(ref hasEnded))

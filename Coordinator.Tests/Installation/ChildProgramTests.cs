@@ -11,6 +11,7 @@ public sealed class ChildProgramTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public async Task A_program_completes_even_if_its_child_process_keeps_the_output_open(bool leavesServer)
     {
         if (OperatingSystem.IsWindows())

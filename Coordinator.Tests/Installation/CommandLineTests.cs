@@ -60,6 +60,10 @@ public sealed class CommandLineTests
     public void The_last_config_argument_determines_the_configuration_file(string? file, params string[] args) =>
         Assert.Equal(file, CommandLine.FindConfigFile(args));
 
+    [Fact]
+    public void An_empty_config_argument_is_rejected() =>
+        Assert.Equal(ExitCode.BadOptions, Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config="])).ExitCode);
+
     [Theory]
     [InlineData(true, "--version")]
     [InlineData(true, "-v")]

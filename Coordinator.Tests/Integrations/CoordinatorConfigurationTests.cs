@@ -166,6 +166,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_last_valid_JSON_value_of_a_key_is_found_without_a_quorum()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -294,6 +295,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void All_sources_share_one_start_timeout_when_the_cluster_is_unavailable()
     {
         long began = Stopwatch.GetTimestamp();
@@ -312,6 +314,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_empty_cluster_at_the_same_address_does_not_remove_settings()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
@@ -536,6 +539,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_application_starts_from_its_local_copy_of_the_settings_while_the_cluster_is_unavailable()
     {
         string copy = Path.Combine(_folder.FullName, "settings", "copy.json");
@@ -561,6 +565,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_local_copy_of_the_settings_is_preferred_over_an_outdated_server_without_a_quorum()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
@@ -615,6 +620,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [InlineData("mine/", "theirs/", "is a copy of the settings under \"theirs/\"")]
     [InlineData("}]}", "", "is corrupt or is not a settings copy")]
     [InlineData("coordinator-settings-1", "coordinator-settings-9", "is not a settings copy in a format that this version supports")]
+    [Trait("Category", "Slow")]
     public async Task A_modified_local_copy_of_the_settings_is_rejected_and_the_error_names_its_path(string written, string found, string message)
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");

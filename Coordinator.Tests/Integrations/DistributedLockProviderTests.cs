@@ -46,6 +46,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_unavailable_cluster_throws_promptly_and_is_not_mistaken_for_a_busy_lock()
     {
         using CoordinatorDistributedSynchronizationProvider provider = new("http://127.0.0.1:1");

@@ -28,11 +28,13 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
+    [Trait("Category", "Slow")]
     public Task Fencing_tokens_do_not_repeat_after_pg_restore(InstanceConnections connections) => RestoreDumpAsync(connections);
 
     [Theory]
     [InlineData("coordinator*")]
     [InlineData("coordinator")]
+    [Trait("Category", "Slow")]
     public async Task Fencing_tokens_do_not_repeat_after_a_data_only_restore(string schemas)
     {
         IHost instance = await StartInstanceAsync();
@@ -103,6 +105,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Fencing_tokens_do_not_repeat_after_restoring_a_dump_of_an_earlier_version()
     {
         IHost instance = await StartInstanceAsync();
@@ -183,6 +186,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task After_a_restore_a_released_lease_extends_the_grace_period_because_it_may_have_been_acquired_again()
     {
         IHost instance = await StartInstanceAsync();

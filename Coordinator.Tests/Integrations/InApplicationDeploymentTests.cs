@@ -18,6 +18,7 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
+    [Trait("Category", "Slow")]
     public async Task A_rolling_deployment_logs_no_warning_and_disconnects_no_client(InstanceConnections connections)
     {
         using Warnings warnings = new();
@@ -105,8 +106,10 @@ public sealed class InApplicationDeploymentTests(PostgresServer server) : InAppl
                 if (eventId.Id == Connected && category == "Coordinator.Client")
                     Interlocked.Increment(ref warnings._connections);
                 if (logLevel > LogLevel.Information && !OfSlowMachines.Contains(eventId.Id))
+                {
                     warnings.All.Enqueue(
                         $"{DateTime.UtcNow:HH:mm:ss.fff} {logLevel} {category}[{eventId.Id}] {formatter(state, exception)} {exception?.GetType().Name}");
+                }
             }
         }
     }

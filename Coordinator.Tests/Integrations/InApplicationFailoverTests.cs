@@ -28,6 +28,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
+    [Trait("Category", "Slow")]
     public async Task After_lost_writes_no_token_repeats_and_nothing_is_granted_during_the_grace_period(InstanceConnections connections)
     {
         using NotedLogs logs = new();

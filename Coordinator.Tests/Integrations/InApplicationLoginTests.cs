@@ -25,6 +25,7 @@ namespace Coordinator.Tests.Integrations;
 public sealed class InApplicationLoginTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_password_rotated_by_a_password_provider_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS renewed; CREATE ROLE renewed LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO renewed");
@@ -46,6 +47,7 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_password_changed_in_the_configuration_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS rotated; CREATE ROLE rotated LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO rotated");

@@ -26,6 +26,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     private static readonly TimeSpan HealthTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_database_outage_is_logged_by_every_instance_and_does_not_block_shutdown()
     {
         PostgresProxy database = new(Server.SocketPath);
@@ -53,6 +54,7 @@ public sealed class InApplicationOutageTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Connections_terminated_by_the_server_are_reopened_and_locks_stay_held()
     {
         HostApplicationBuilder builder = Builder();

@@ -17,6 +17,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
     private const int Unavailable = 4501;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_instance_with_a_fixed_port_joins_after_its_start_failed()
     {
         // Make the start fail by creating a directory where the silo writes a file. The silo writes that file after it
@@ -31,6 +32,7 @@ public sealed class InApplicationRejoinTests(PostgresServer server) : InApplicat
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_instance_with_a_fixed_port_joins_after_it_was_declared_dead_while_joining()
     {
         // A member that does not respond keeps the instance in the joining state.

@@ -49,6 +49,7 @@ public sealed class InApplicationSettingsTests(PostgresServer server) : InApplic
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_the_database_startup_fails_unless_there_is_a_local_copy_of_the_settings()
     {
         string copy = Path.Combine(Folder, "settings.json");

@@ -48,6 +48,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_instance_that_was_declared_dead_rejoins_automatically()
     {
         IHost first = await StartAsync(), second = await StartAsync();
@@ -142,6 +143,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_instance_detects_that_its_database_was_emptied_and_now_contains_a_different_cluster()
     {
         IHost known = await StartAsync();

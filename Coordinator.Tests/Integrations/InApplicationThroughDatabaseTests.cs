@@ -19,6 +19,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     private const int InstanceJoinedThroughDatabase = 4507;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task One_instance_with_ThroughDatabase_switches_all_instances_to_that_mode_without_losing_a_lock()
     {
         using NotedLogs first = new(), second = new();
@@ -36,6 +37,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task When_the_primary_instance_fails_another_takes_over_and_locks_and_watches_continue()
     {
         PostgresProxy database = new(Server.SocketPath);
@@ -67,6 +69,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Broken_database_connections_lose_no_lock()
     {
         IHost primary = await StartAsync(null, InstanceConnections.ThroughDatabase), other = await StartAsync(null, InstanceConnections.ThroughDatabase);
@@ -81,6 +84,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task After_a_database_failover_the_other_instances_give_the_primary_time_to_reconnect()
     {
         PostgresProxy database = new(Server.SocketPath);
@@ -105,6 +109,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back_to_direct_connections()
     {
         IHost first = await StartAsync(null, InstanceConnections.ThroughDatabase), second = await StartAsync(null, InstanceConnections.ThroughDatabase);

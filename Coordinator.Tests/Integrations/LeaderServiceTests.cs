@@ -65,6 +65,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Two_instances_never_both_hold_valid_leadership_after_a_connection_loss()
     {
         await using LinkRelay relay = group.Relay();
@@ -337,6 +338,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Observing_the_leaders_continues_after_a_transient_error()
     {
         ServiceCollection services = new();

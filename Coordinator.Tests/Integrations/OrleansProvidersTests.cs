@@ -46,6 +46,7 @@ public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_keeps_working_while_Coordinator_is_unavailable_and_then_catches_up()
     {
         await using LinkRelay relay = group.Relay();

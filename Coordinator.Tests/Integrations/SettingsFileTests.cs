@@ -176,10 +176,14 @@ public sealed class SettingsFileTests
     {
         ConfigurationBuilder builder = new();
         if (format == SettingsFormat.Json)
+        {
             builder.AddJsonStream(new MemoryStream(Encoding.UTF8.GetBytes(text)));
+        }
         else
+        {
             builder.AddInMemoryCollection(
                 SettingsFile.Parse(Encoding.UTF8.GetBytes(text), ".env").Select(setting => KeyValuePair.Create(setting.Path, (string?)setting.Value)));
+        }
         return builder.Build().AsEnumerable().ToDictionary(StringComparer.OrdinalIgnoreCase);
     }
 

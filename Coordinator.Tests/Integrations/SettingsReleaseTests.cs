@@ -62,6 +62,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_rollout_reaches_only_labeled_instances_until_it_is_published_and_dropping_it_restores_old_values()
     {
         await Stored.PutAsync("first/Shop/Items", "5");
@@ -179,6 +180,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_rollout_that_makes_a_canary_unhealthy_is_dropped_automatically_without_touching_other_keys()
     {
         await Stored.PutAsync("ill/Shop/Items", "5");

@@ -14,6 +14,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
+    [Trait("Category", "Slow")]
     public void Every_field_of_a_message_round_trips(MessageType type)
     {
         Random random = new((int)type);
@@ -67,6 +68,7 @@ public sealed class EnvelopeCodecTests
 
     [Theory]
     [MemberData(nameof(Types))]
+    [Trait("Category", "Slow")]
     public void A_corrupted_envelope_is_rejected_with_a_reason_or_decodes_as_another_valid_envelope(MessageType type)
     {
         Random random = new((int)type);

@@ -37,6 +37,7 @@ public sealed class LinkFuzzTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Bytes_corrupted_in_transit_never_become_a_message()
     {
         await using LinkedCluster cluster = new("a", "b");

@@ -53,6 +53,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_snapshot_arrives_intact_and_heartbeats_continue_during_its_transfer()
     {
         await using LinkedCluster cluster = new("a", "b");
@@ -192,6 +193,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silent_connection_is_declared_dead_on_both_sides_and_other_links_keep_working()
     {
         await using LinkedCluster cluster = new("a", "b", "c");

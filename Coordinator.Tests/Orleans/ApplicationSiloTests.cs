@@ -67,6 +67,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_catalog_grain_keeps_its_state_across_a_restart()
     {
         IGroupCatalogueGrain catalogue = Silo.Grains.GetGrain<IGroupCatalogueGrain>(0);
@@ -80,6 +81,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(0)]
     [InlineData(300)]
+    [Trait("Category", "Slow")]
     public async Task Starting_using_and_stopping_a_silo_logs_nothing_above_Information(int lastCallsLateMs)
     {
         await ReadyAsync();
@@ -95,6 +97,7 @@ public sealed class ApplicationSiloTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_that_was_declared_dead_is_not_ready_and_reports_the_reason()
     {
         await ReadyAsync();

@@ -13,6 +13,7 @@ public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(s
     protected override int Silos => 0;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_starts_although_the_peer_table_of_one_database_is_damaged() =>
         await AssertServesAsync(await CreateClusterAsync(), "east", "coordinator.peer");
 

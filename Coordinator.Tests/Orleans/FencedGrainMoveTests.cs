@@ -53,6 +53,7 @@ public sealed class FencedGrainMoveTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_locks_of_a_silo_are_released_as_soon_as_it_stops()
     {
         await ReadyAsync();

@@ -7,6 +7,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests how a starting silo reads the cluster identity from the peer databases when one of them is unreachable.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class GatheredDatabasesTests
 {
     private static readonly OrleansBootstrap.Claim Away = new("west", new TaskCompletionSource<StoredSilo>().Task);

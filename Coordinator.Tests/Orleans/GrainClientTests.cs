@@ -108,6 +108,7 @@ public sealed class GrainClientTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_Coordinator_client_that_outlives_its_Orleans_client_times_out_harmlessly()
     {
         await ReadyAsync();

@@ -16,6 +16,7 @@ public sealed class JobsInSiloTests(PostgresServer server) : SiloScenario(server
     private readonly TaskCompletionSource _migrated = new();
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_startup_task_runs_when_the_silo_starts_and_a_job_run_is_handed_over_when_the_silo_stops()
     {
         Assert.True(_migrated.Task.IsCompletedSuccessfully);

@@ -18,6 +18,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public async Task A_silo_with_a_different_database_fails_to_start_while_other_silos_run_a_cluster(bool holdsOne)
     {
         await ReadyAsync();

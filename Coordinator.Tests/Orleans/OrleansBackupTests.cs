@@ -56,7 +56,7 @@ public sealed class OrleansBackupTests : IAsyncLifetime
         await using (SiloProcess twice = Start(after, "--restore", folder, "--hold-back", "1s"))
         {
             Assert.Equal((int)ExitCode.GroupNotStarted, await twice.ExitAsync());
-            Assert.Contains("Start without --restore", twice.Output, StringComparison.Ordinal);
+            Assert.Contains("start without --restore", twice.Output, StringComparison.OrdinalIgnoreCase);
         }
         await CheckAsync(after);
     }

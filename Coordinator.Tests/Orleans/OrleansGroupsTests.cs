@@ -27,6 +27,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peers_and_leaders_of_all_groups_spread_to_joining_silos_and_move_off_leaving_silos()
     {
         await PutAllAsync(Running[0], "first");
@@ -60,6 +61,7 @@ public sealed class OrleansGroupsTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Idle_groups_go_to_sleep_and_silos_exchange_only_status_changes()
     {
         await StartAsync(Options());

@@ -75,6 +75,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peers_can_be_added_and_replaced_in_a_shared_database()
     {
         OrleansGroupOptions options = Shared(await CreateDatabaseAsync());
@@ -118,6 +119,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Every_silo_reports_the_durability_guarantee_and_the_state_of_all_databases()
     {
         OrleansGroupOptions options = await ApartAsync("east", "north", "west");
@@ -136,6 +138,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_cluster_is_not_bootstrapped_with_an_even_number_of_databases()
     {
         TestSilo silo = await StartAsync(await ApartAsync("east", "west"));

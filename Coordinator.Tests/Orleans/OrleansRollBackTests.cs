@@ -30,6 +30,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     [Theory]
     [InlineData(true, "the durability marker records")]
     [InlineData(false, "has seen write")]
+    [Trait("Category", "Slow")]
     public async Task A_rolled_back_peer_is_detected_by_its_durability_marker_or_other_peers_and_stays_quarantined(bool hasRow, string saying)
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
@@ -113,6 +114,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Emptying_all_databases_does_not_bootstrap_a_new_cluster_automatically()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
@@ -133,6 +135,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Bootstrap_writes_the_durability_markers_first_so_that_the_other_peers_start_even_if_one_is_lost()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };

@@ -74,6 +74,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData("Accept", false, "Require")]
     [InlineData("Prefer", false, "Require")]
     [InlineData("Prefer", true, "Prefer")]
+    [Trait("Category", "Slow")]
     public async Task TLS_on_a_publicly_reachable_Orleans_port_can_stay_optional_only_in_an_existing_cluster(
         string configured, bool clusterExists, string expected)
     {
@@ -116,6 +117,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_machine_that_fails_while_creating_the_tables_does_not_block_other_servers_for_long()
     {
         string database = await server.CreateDatabaseAsync();

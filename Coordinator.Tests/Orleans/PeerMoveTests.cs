@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Orleans;
 public sealed class PeerMoveTests(PostgresServer server) : SiloScenario(server)
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peers_move_while_their_grains_serve_requests_that_wait_indefinitely()
     {
         await UntilAsync(() => Task.FromResult(Running[0].Group.Peers.Count == 3 && Running[0].Group.AllRun), "one silo has all peers");

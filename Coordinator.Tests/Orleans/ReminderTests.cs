@@ -20,6 +20,7 @@ public sealed class ReminderTests(PostgresServer server) : SiloScenario(server)
     private OrleansGroup Group => Running[0].Group;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_catalog_reminder_reactivates_a_peer_that_no_silo_polls()
     {
         IGroupCatalogueGrain catalogue = Running[0].Grains.GetGrain<IGroupCatalogueGrain>(0);

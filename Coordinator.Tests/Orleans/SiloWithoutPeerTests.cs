@@ -10,6 +10,7 @@ public sealed class SiloWithoutPeerTests(PostgresServer server) : SiloScenario(s
     protected override int Silos => 4;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_without_a_peer_serves_requests_and_watches_under_every_leader()
     {
         await UntilAsync(

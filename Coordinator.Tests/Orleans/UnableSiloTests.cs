@@ -14,6 +14,7 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
     protected override int Silos => 2;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_with_a_different_group_count_receives_no_peer()
     {
         await SharedAsync();
@@ -27,6 +28,7 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_with_an_older_version_receives_no_peer_of_an_upgraded_group()
     {
         await SharedAsync();
@@ -63,6 +65,7 @@ public sealed class UnreachedDatabaseTests(PostgresServer server) : SiloScenario
     protected override int Silos => 0;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_peer_runs_on_a_silo_that_can_reach_its_database()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());

@@ -71,6 +71,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_after_a_restart()
     {
         // The bootstrapping silo stores the cluster. All silos stop before any other silo learns of it.
@@ -274,6 +275,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);

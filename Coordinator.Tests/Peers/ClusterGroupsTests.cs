@@ -77,6 +77,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Leaders_are_not_rebalanced_across_silos_while_a_voter_is_down()
     {
         ConcurrentDictionary<int, int> events = [];
@@ -118,6 +119,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_silo_that_lost_its_database_has_no_peer_of_any_group_until_they_are_replaced()
     {
         await _silos.StartAsync(SilosInMemory.Ids);

@@ -125,6 +125,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_new_host_on_the_same_database_fences_off_the_previous_host_for_writes_and_reads()
     {
         await PutAsync("first");

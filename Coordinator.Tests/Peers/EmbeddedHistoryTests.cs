@@ -37,6 +37,7 @@ public sealed class EmbeddedHistoryTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_client_history_is_linearizable_while_hosts_take_over_from_each_other()
     {
         await AddHostAsync();

@@ -12,6 +12,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 20_000, QuiesceElections = 1 };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_idle_group_wakes_for_a_request_and_becomes_idle_again()
     {
         await PutAsync("before");
@@ -26,6 +27,7 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_session_keeps_the_group_active_until_it_expires()
     {
         CommandAnswer response = await Gateway.ExecuteAsync(

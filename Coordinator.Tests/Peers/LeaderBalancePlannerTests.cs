@@ -107,6 +107,7 @@ public sealed class LeaderBalancePlannerTests
     /// group. After a silo transfers a group, it treats the leader as unknown until the new leader is reported.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public void Silos_with_stale_views_also_converge_and_do_not_move_leaders_back_and_forth()
     {
         var random = new Random(2);

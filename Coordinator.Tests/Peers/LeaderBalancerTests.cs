@@ -8,6 +8,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>
 /// Tests how the leaders of many groups are distributed across three silos, initially and after a silo was down.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class LeaderBalancerTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 60;

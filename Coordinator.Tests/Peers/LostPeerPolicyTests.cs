@@ -3,6 +3,7 @@ using Coordinator.Tests.Postgres;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Verifies that the leader's silo replaces lost peers automatically when the option is enabled.</summary>
+[Trait("Category", "Slow")]
 public sealed class LostPeerPolicyTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     public override Task InitializeAsync()

@@ -13,6 +13,7 @@ namespace Coordinator.Tests.Peers;
 /// Verifies on a real PostgreSQL database that lost peers are replaced by peers with new IDs (safety rule 1), even if
 /// an earlier membership change is unfinished.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 100_000 };

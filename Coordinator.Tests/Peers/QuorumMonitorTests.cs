@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Peers;
 
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "The field is disposed in DisposeAsync.")]
+[Trait("Category", "Slow")]
 public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     private readonly RecordedLog _log = new();

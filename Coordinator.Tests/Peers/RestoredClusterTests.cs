@@ -51,6 +51,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Silos_with_different_restore_options_do_not_bootstrap_until_the_options_match()
     {
         await _silos.StartAsync("a", "b");
@@ -137,6 +138,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Bootstrapping_silo_that_lost_its_database_repeats_the_restore_only_if_no_other_silo_has_joined()
     {
         _silos.ReportClusterOnly("a");

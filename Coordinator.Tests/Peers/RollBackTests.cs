@@ -57,6 +57,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Database_rollback_is_detected_by_the_marker_or_the_peers_and_no_acknowledged_write_is_lost()
     {
         int rollBacks = RunSize.Of(RollBacksVariable, RollBacksByDefault);
@@ -86,6 +87,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_keeps_running_after_restarts()
     {
         string kept = await PutSomeAsync();

@@ -48,6 +48,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peer_whose_row_is_deleted_is_replaced_while_the_others_keep_serving()
     {
         await PutAsync();
@@ -70,6 +71,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peer_with_a_damaged_row_logs_an_error_and_is_replaced_while_the_others_keep_serving()
     {
         string kept = await PutAsync();
@@ -89,6 +91,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Peer_whose_rows_were_rolled_back_is_detected_and_replaced_while_the_others_keep_serving()
     {
         await KeepRowsAsync();
@@ -104,6 +107,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Rolled_back_database_serves_no_requests_until_the_operator_trusts_it_once()
     {
         string kept = await PutAsync();

@@ -157,6 +157,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_learner()
     {
         (_, string other) = await LeaderAndOtherAsync();
@@ -171,6 +172,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_peer_on_an_offline_silo_is_never_considered_lost()
     {
         (_, string other) = await LeaderAndOtherAsync();

@@ -22,6 +22,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_watch_continues_while_the_peer_on_its_silo_is_added_and_removed()
     {
         await ExtendAsync("d");
@@ -77,6 +78,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_group_grows_to_five_and_shrinks_to_three_and_each_removed_peer_is_deleted_automatically()
     {
         await ExtendAsync("d", "e");
@@ -113,6 +115,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_leader_and_a_dead_peer_can_be_replaced_by_peers_on_other_silos()
     {
         await ExtendAsync("d", "e");
@@ -135,6 +138,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_only_voter_can_be_moved_to_another_silo()
     {
         await ExtendAsync("d");

@@ -11,6 +11,7 @@ public sealed class RandomClusterTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public void Safety_holds_under_message_loss_reordering_crashes_compaction_and_membership_changes(bool changesMembers)
     {
         SortedDictionary<string, int> totals = [];

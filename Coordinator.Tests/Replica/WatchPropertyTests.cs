@@ -14,6 +14,7 @@ public sealed class WatchPropertyTests
     private const int Steps = 300;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Every_watcher_sees_each_revision_once_and_in_order_or_receives_Compacted()
     {
         int reported = 0, compacted = 0, marks = 0;

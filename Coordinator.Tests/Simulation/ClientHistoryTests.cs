@@ -42,6 +42,7 @@ public sealed class ClientHistoryTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_simulation_run_checks_the_operation_histories_of_its_clients()
     {
         Happenings happenings = SimulationRun.Run(1, PlantedBug.None).Happenings;

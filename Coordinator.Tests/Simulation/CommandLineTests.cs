@@ -23,6 +23,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_run_of_several_seeds_prints_a_summary()
     {
         using var output = new StringWriter();
@@ -77,6 +78,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_run_restricted_to_some_faults_and_clients_contains_only_those()
     {
         using var output = new StringWriter();
@@ -98,6 +100,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_trace_prints_one_line_per_event()
     {
         using var output = new StringWriter();

@@ -43,6 +43,7 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Few))]
+    [Trait("Category", "Slow")]
     public void A_planted_bug_is_detected_by_one_of_its_expected_invariants(string name) => AssertNoticed(name);
 
     [Theory]

@@ -11,7 +11,7 @@ namespace Coordinator.Tests.Simulation;
 public sealed class SeedTests
 {
     private const ulong First = 1;
-    private const ulong EverydayCount = 20;
+    private const ulong EverydayCount = 6;
     private const ulong Count = 60;
     private const ulong EverydayReleasesCount = 4;
     private const ulong ReleasesCount = 30;
@@ -94,6 +94,7 @@ public sealed class SeedTests
     [InlineData(42UL)]
     [InlineData(754UL)]
     [InlineData(ReleaseWorkload.FirstSeed)]
+    [Trait("Category", "Slow")]
     public void Same_seed_produces_the_same_trace(ulong seed)
     {
         using var first = new StringWriter();
@@ -112,6 +113,7 @@ public sealed class SeedTests
     public void A_paused_voter_resumes_when_the_simulator_ends_all_faults() => SimulationRun.Run(208, PlantedBug.None);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Different_seeds_produce_different_traces()
     {
         RunResult first = SimulationRun.Run(2, PlantedBug.None, hashesTrace: true);

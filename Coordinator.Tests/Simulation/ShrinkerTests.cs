@@ -12,6 +12,7 @@ public sealed class ShrinkerTests
     private const long MaxRuns = 80;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Failing_seed_shrinks_to_a_smaller_replayable_run_that_violates_the_same_invariant() =>
         Shrinks("a restart loses the vote");
 
@@ -72,6 +73,7 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Removing_a_fault_does_not_change_the_trace_before_that_fault_would_have_occurred()
     {
         const ulong Seed = 1;

@@ -191,9 +191,11 @@ internal sealed partial class NaiveModel
             return cancelled;
         }
         if (!cancel.ReleaseIfGranted)
+        {
             return session.Requests.TryGetValue(claim.Request, out ModelRequest? then) && then.Response.Outcome == Outcome.Granted
                 ? then.Response
                 : Granted(claim);
+        }
         cancelled = cancelled with { Token = claim.Token };
         ModelPart first = claim.Parts[0];
         if (claim.IsUpgrade)

@@ -12,6 +12,7 @@ public sealed class PolicyCostTests
     private const int People = 50_000;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Policy_with_thousands_of_identities_is_applied_quickly_with_thousands_of_sessions()
     {
         var group = new Group();

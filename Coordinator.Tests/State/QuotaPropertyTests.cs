@@ -19,6 +19,7 @@ public sealed class QuotaPropertyTests
     private static readonly Identity[] Users = [new() { Name = "user-0", Groups = { "group" } }, new() { Name = "user-1" }, new(), QuotaGroup.Operator];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Commands_are_rejected_exactly_when_they_would_exceed_a_quota()
     {
         int rejected = Check();

@@ -126,6 +126,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_changed_byte_with_a_valid_checksum_is_rejected_or_yields_a_consistent_state()
     {
         byte[] bytes = Lively().Snapshot();

@@ -37,6 +37,7 @@ public sealed class StatePropertyTests
     ];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Random_logs_match_the_model_and_preserve_the_invariants() => CheckAll(1);
 
     [Theory]

@@ -27,6 +27,7 @@ public sealed class StoredResultsTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
+    [Trait("Category", "Slow")]
     public void Changes_after_a_snapshot_has_started_are_not_included_in_it(int seed)
     {
         var random = new Random(seed);

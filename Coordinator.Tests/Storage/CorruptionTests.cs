@@ -34,6 +34,7 @@ public sealed class CorruptionTests(PostgresServer server) : StorageTest(server)
     [InlineData("UPDATE coordinator.snapshot_chunk SET chunk = 1", "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: missing")]
     [InlineData("DELETE FROM coordinator.snapshot_chunk",
         "table snapshot_chunk, peer 1/1, epoch 0, snapshot 1, chunk 0: found 0 chunks with 0 bytes, expected 1 chunks with 18 bytes")]
+    [Trait("Category", "Slow")]
     public async Task Corruption_is_reported_with_table_key_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();

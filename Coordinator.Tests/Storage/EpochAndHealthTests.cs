@@ -135,6 +135,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Idle_session_timeout_of_the_database_does_not_close_the_connections_of_an_idle_group()
     {
         await ExecuteAsync($"ALTER DATABASE {Database} SET idle_session_timeout = '2s'");

@@ -17,6 +17,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Slow")]
     public async Task The_stored_log_matches_the_written_log_after_random_writes(bool hasBatches)
     {
         HasBatches = hasBatches;
@@ -67,6 +68,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     [InlineData("INSERT INTO coordinator.log SELECT * FROM coordinator.log_entry WHERE index = 13", "table log, peer 1/1, index 13: stored twice")]
     [InlineData("INSERT INTO coordinator.log_batch SELECT group_id, peer_id, 12, 13, 2, data FROM coordinator.log_batch",
         "table log, peer 1/1, index 12: stored twice")]
+    [Trait("Category", "Slow")]
     public async Task Corruption_in_a_batch_is_reported_with_its_table_and_index(string damage, string named)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -111,7 +113,9 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
         await using NpgsqlConnection connection = await connections.OpenAsync(CancellationToken.None);
         await using (var prepare =
             new NpgsqlCommand($"DO $do$ BEGIN EXECUTE $sql$PREPARE write AS {WriteStatement.SqlOf(hasBatches: true)}$sql$; END $do$", connection))
+        {
             await prepare.ExecuteNonQueryAsync();
+        }
         await using var explain = new NpgsqlCommand($"EXPLAIN (FORMAT XML) EXECUTE write({string.Join(',', Enumerable.Repeat("NULL", 33))})", connection);
 
         XElement[] scans = [.. XDocument.Parse((string)(await explain.ExecuteScalarAsync())!).Descendants()

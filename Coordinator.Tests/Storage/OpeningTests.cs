@@ -40,6 +40,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_timeout_for_writing_and_loading_a_snapshot_grows_with_its_size()
     {
         PatientTime time = new();

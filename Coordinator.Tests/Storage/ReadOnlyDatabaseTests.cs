@@ -55,6 +55,7 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Slow")]
     public async Task Connections_switch_to_the_writable_host_when_the_database_becomes_read_only(bool writesBeforeReactivation)
     {
         PostgresServer green = await Server.OtherAsync();

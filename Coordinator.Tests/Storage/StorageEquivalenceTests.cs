@@ -25,6 +25,7 @@ public sealed class StorageEquivalenceTests(PostgresServer server) : StorageTest
     private readonly HashSet<Type> _ran = [];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task The_simulated_database_returns_the_same_results_as_PostgreSQL() => CompareAsync(1, ScriptsEveryday);
 
     [Fact]

@@ -32,6 +32,7 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
     [InlineData("DELETE FROM coordinator.log WHERE index = 13", 12, 12, "index 13: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 14", 13, 13, "index 14: missing")]
     [InlineData("DELETE FROM coordinator.log WHERE index = 11", 10, 10, "index 11: missing")]
+    [Trait("Category", "Slow")]
     public async Task A_corrupt_log_is_read_up_to_the_corruption(string damage, long last, long committed, string why)
     {
         await WriteAsync(14);

@@ -52,6 +52,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Call_that_needs_time_to_advance_fails_with_a_hint_if_the_test_never_advances_it()
     {
         await using TestCluster cluster = new(new TestClusterOptions { StandstillTimeout = TimeSpan.FromSeconds(2) });
@@ -67,6 +68,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Time_advances_automatically_up_to_the_configured_limit_while_all_work_is_waiting()
     {
         await using TestCluster cluster = new(new TestClusterOptions
@@ -125,6 +127,7 @@ public sealed class TestTimeTests
     [InlineData("in the pool")]
     [InlineData("after a task")]
     [InlineData("in the framework's context")]
+    [Trait("Category", "Slow")]
     public async Task Advancing_time_waits_for_work_whose_thread_is_preempted(string where)
     {
         using SlowThreads before = new(atEntering: where != "after a task");

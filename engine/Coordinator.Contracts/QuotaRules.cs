@@ -62,8 +62,10 @@ public static class QuotaRules
         if (ResourceName.PrefixProblem(quota.Prefix) is { } problem)
             return (ErrorCode.InvalidName, $"Invalid quota prefix: {problem}");
         if (quota.Identities.Count + quota.Groups.Count > 0 || quota.Everybody)
+        {
             return AccessRules.Invalid(
                 $"A quota applies either to identities or to a prefix, but not to both. The quota for the prefix \"{quota.Prefix}\" applies to all callers.");
+        }
         return prefixes.Add(quota.Prefix) ? null : AccessRules.Invalid($"The prefix \"{quota.Prefix}\" has more than one quota.");
     }
 

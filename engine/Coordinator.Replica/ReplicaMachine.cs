@@ -391,14 +391,22 @@ public sealed class ReplicaMachine
         if (Service is not (ServiceState.Running or ServiceState.Comparing) || asked != own)
             return;
         if (stored == own && _epochs.ExpectedEpoch == own)
+        {
             _epochs.ReadConfirmed();
+        }
         else if (stored > own)
+        {
             Halt(ServiceState.Stopped,
                 $"Activation {stored} has taken over from activation {own}, because another server uses this database. Stop one of the servers.");
+        }
         else if (stored is null)
+        {
             Halt(ServiceState.Quarantined, "The peer's database row is missing. The peer can rejoin only with a new peer ID.");
+        }
         else
+        {
             WentBack($"The database was rolled back: it stores activation {stored}, but another peer has seen activation {_epochs.ExpectedEpoch}.");
+        }
     }
 
     /// <summary>

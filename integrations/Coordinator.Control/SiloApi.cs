@@ -109,8 +109,10 @@ internal sealed class SiloApi : IDisposable
                     throw new IOException($"{endpoint} returned an invalid response and does not appear to be a Coordinator server. {e.Message}", e);
                 }
                 if (mayBeDone && !isRepeatable)
+                {
                     throw new CoordinatorOutcomeUnknownException(
                         $"{endpoint} did not respond to the request ({reason}). The change may or may not have been applied.");
+                }
             }
             await Task.Delay(BetweenRounds, cancelled);
         }
@@ -120,7 +122,10 @@ internal sealed class SiloApi : IDisposable
             ? new CoordinatorOutcomeUnknownException(
                 $"The request was sent, but no response arrived from {silos} ({reason}). The change may or may not have been applied.")
             : new CoordinatorTimeoutException(
-                $"No server {(rejected is null ? "responded" : "could handle the request")} at {silos}: {reason}") { Refusal = rejected?.Code };
+                $"No server {(rejected is null ? "responded" : "could handle the request")} at {silos}: {reason}")
+            {
+                Refusal = rejected?.Code,
+            };
     }
 
     private static CoordinatorException RejectionOf(HttpStatusCode status, string problem)

@@ -144,8 +144,10 @@ public static class FenceExtensions
             return;
         }
         if (services.GetService(typeof(IDbContextFactory<TContext>)) is not IDbContextFactory<TContext> factory)
+        {
             throw new InvalidOperationException(
                 $"The writes of {typeof(TContext)} cannot be fenced because neither the context nor its factory is registered as a service.");
+        }
         using TContext made = factory.CreateDbContext();
         RequireFences(made);
     }

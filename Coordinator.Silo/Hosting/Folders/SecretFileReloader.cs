@@ -78,13 +78,17 @@ internal sealed class SecretFileReloader(CoordinatorOptions options, Action<Coor
         if (options.OperatorTokenPath is { } token)
             yield return new SecretFile(token, now => now with { OperatorToken = OperatorTokenFile.Read(token) });
         if (options.SecretKeyPath is { } keys)
+        {
             yield return new SecretFile(keys, now => SecretKeyFile.Read(keys) is var read && AreSame(read, now.SecretKeys)
                 ? now
                 : now with { SecretKeys = read });
+        }
         if (options.Cluster is { SecretPath: { } secret })
+        {
             yield return new SecretFile(secret, now => Read(secret) is var read && read.IsSameAs(now.Cluster!.Secret)
                 ? now
                 : now with { Cluster = now.Cluster with { Secret = read } });
+        }
         if (options.Cluster is { AcceptedSecretPath: { } accepted })
         {
             yield return new SecretFile(accepted, now => Read(accepted) is var read && read.IsSameAs(now.Cluster!.AcceptedSecret)

@@ -150,8 +150,10 @@ internal sealed class SiloWarningChecks(
     {
         string? other = Host?.FindOtherSecretKey(SecretKeys);
         if (other is not null)
+        {
             found.Add(Warning("SecretKeyMissing",
                 $"Server {other} encrypts secret values with a key that this server lacks. This server cannot read those values."));
+        }
         if (other is not null && other != _encryptsOtherwise)
             logger.SecretKeyMissing(other);
         _encryptsOtherwise = other;

@@ -157,8 +157,10 @@ internal static class OptionsReader
         if (token is not null && path is not null)
             settings.AddProblem("Coordinator:OperatorToken and Coordinator:OperatorTokenFile are both set. Remove one of them.");
         if (token is { Length: < OperatorTokenFile.MinCharacters })
+        {
             settings.AddProblem(
                 $"Coordinator:OperatorToken has {token.Length} characters, but at least {OperatorTokenFile.MinCharacters} are required to prevent guessing.");
+        }
         return (token, path);
     }
 
@@ -173,11 +175,15 @@ internal static class OptionsReader
             return null;
         // Without an audience, a token that was issued for another service would be accepted here.
         if (issuer is null || audience is null)
+        {
             settings.AddProblem("JWT authentication requires both Coordinator:Jwt:Issuer and Coordinator:Jwt:Audience.");
+        }
         else if (keys is null && !(Uri.TryCreate(issuer, UriKind.Absolute, out Uri? address) && (address.Scheme == Uri.UriSchemeHttps || address.IsLoopback)))
+        {
             settings.AddProblem(
                 $"Coordinator:Jwt:Issuer is \"{issuer}\": expected an https address, because the signing keys are fetched from it. "
                 + $"Alternatively, set Coordinator:Jwt:KeysFile to a file that contains the keys.");
+        }
         return new JwtOptions(issuer ?? "", audience ?? "", keys, identity, groups);
     }
 
@@ -221,9 +227,11 @@ internal static class OptionsReader
         }
 
         if (options.Join is not null && options.Restore is not null)
+        {
             settings.AddProblem(
                 "Coordinator:Restore (--restore) cannot be combined with Coordinator:Join (--join), which does not create a cluster. "
                 + "Restore on the first server.");
+        }
 
         if (!IPAddress.IsLoopback(options.Listen.Address) && !options.AllowInsecure
             && (options.Certificate is null || !options.RequireAuthentication))

@@ -24,8 +24,10 @@ internal static class SecretKeyFile
             byte[] key = new byte[line.Length];
             // Never include the line in the message. It may be a real key with one wrong character.
             if (!Convert.TryFromBase64String(line, key, out int length) || length < SecretKey.MinBytes)
+            {
                 throw new FormatException(
                     $"line {i + 1} is not a Base64 key of at least {SecretKey.MinBytes} bytes. Generate a key with: openssl rand -base64 32");
+            }
             keys.Add(key.AsMemory(0, length));
         }
         return keys.Count > 0 ? keys : throw new FormatException("the file contains no key. Generate one with: openssl rand -base64 32");

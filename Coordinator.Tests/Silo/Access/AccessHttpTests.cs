@@ -68,6 +68,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_token_has_the_permissions_of_its_identity_until_it_is_revoked()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);

@@ -64,6 +64,7 @@ public sealed class AccessMatrixTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Permissions_over_HTTP_match_the_matrix()
     {
         List<string> wrong = [];

@@ -54,6 +54,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task All_callers_promptly_get_an_error_when_the_identity_provider_is_unresponsive()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);

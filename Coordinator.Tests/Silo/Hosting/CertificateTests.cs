@@ -32,6 +32,7 @@ public sealed class CertificateTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_silo_serves_clients_that_trust_its_CA_and_uses_a_renewed_certificate_without_a_restart()
     {
         await MakeAsync();

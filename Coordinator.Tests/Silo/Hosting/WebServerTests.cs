@@ -56,8 +56,10 @@ public sealed class WebServerTests
         {
             Socket socket = context.Features.Get<IConnectionSocketFeature>()!.Socket;
             if ((int)socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive)! != 0)
+            {
                 idleSeconds = Read(SocketOptionName.TcpKeepAliveTime)
                     + Read(SocketOptionName.TcpKeepAliveInterval) * Read(SocketOptionName.TcpKeepAliveRetryCount);
+            }
             // Option 18 is TCP_USER_TIMEOUT. TCP sends no keep-alive probes while data is unacknowledged, as it can be
             // on an event stream.
             byte[] milliseconds = new byte[sizeof(int)];

@@ -176,6 +176,7 @@ internal static class HttpBadInputTable
         ["GET /v1/access"] = One,
         ["PUT /v1/access"] = new("""{"enabled":false}""", [Flag("enabled"), List("roles"), List("bindings"), List("quotas")],
             ("""{"version":-1}""", ErrorCode.InvalidRequest), ("""{"auditKept":-1}""", ErrorCode.InvalidRequest),
+            ("""{"auditKept":4294967297}""", ErrorCode.InvalidRequest),
             ("""{"roles":[{}]}""", ErrorCode.InvalidRequest), ("""{"roles":[{"name":"a"},{"name":"a"}]}""", ErrorCode.InvalidRequest),
             ("""{"roles":[{"name":"a","grants":[{}]}]}""", ErrorCode.InvalidRequest),
             ("""{"roles":[{"name":"a","grants":[{"permissions":["fly"]}]}]}""", ErrorCode.InvalidRequest),

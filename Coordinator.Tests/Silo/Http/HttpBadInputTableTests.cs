@@ -62,6 +62,7 @@ public sealed class HttpBadInputTableTests : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Routes))]
+    [Trait("Category", "Slow")]
     public async Task Invalid_fields_are_rejected(string route)
     {
         RouteInput input = HttpBadInputTable.Routes[route];

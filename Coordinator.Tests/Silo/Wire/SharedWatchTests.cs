@@ -22,6 +22,7 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     [Theory]
     [InlineData(1024 * 1024)]
     [InlineData(16 * 1024)]
+    [Trait("Category", "Slow")]
     public async Task Each_watcher_receives_every_revision_once_and_in_order_while_others_join_and_leave(int roomBytes)
     {
         const int Writes = 120;

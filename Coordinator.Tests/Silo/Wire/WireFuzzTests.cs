@@ -21,6 +21,7 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
     [Theory]
     [InlineData(11)]
     [InlineData(12)]
+    [Trait("Category", "Slow")]
     public async Task Corrupted_frames_get_a_response_or_a_rejection_with_an_error_code(int seed)
     {
         output.WriteLine($"seed {seed}");

@@ -291,6 +291,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_client_that_never_reads_is_disconnected_and_does_not_slow_other_clients()
     {
         using WireTestClient other = await _silo.ConnectAsync();

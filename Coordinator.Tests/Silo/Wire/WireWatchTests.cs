@@ -91,6 +91,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_id_of_an_open_watch_cannot_be_reused()
     {
         ScriptedWatches watches = new(_silo.Group);
@@ -114,7 +115,7 @@ public sealed class WireWatchTests : IAsyncLifetime
         {
             "with a negative token",
             new Watch { Election = new ObserveElection { Name = "e", Seen = new ElectionState { Token = -1 } } },
-            ErrorCode.InvalidRequest,
+            ErrorCode.InvalidRequest
         },
         { "of no session", new Watch { Session = new ObserveSession() }, ErrorCode.InvalidRequest },
         { "of a negative session", new Watch { Session = new ObserveSession { SessionId = -1 } }, ErrorCode.InvalidRequest },
@@ -162,6 +163,7 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_silo_stops_fetching_watch_events_for_a_client_that_does_not_read_and_then_disconnects_it()
     {
         await using HttpTestSilo silo = await StartAsync(TimeSpan.FromSeconds(3));

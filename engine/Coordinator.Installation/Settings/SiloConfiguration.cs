@@ -54,6 +54,8 @@ internal static class SiloConfiguration
 
     private static string FindFile(string text)
     {
+        if (SettingText.Clean(text).Length == 0)
+            throw new StartupException(ExitCode.BadOptions, "--config requires the path of a file.");
         string path = SettingText.ResolvePath(text, out string? literalPath);
         return literalPath ?? (File.Exists(path)
             ? path

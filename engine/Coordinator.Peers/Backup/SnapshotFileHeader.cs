@@ -75,8 +75,10 @@ public sealed record SnapshotFileHeader
             throw new InvalidDataException("the file does not start with the signature of a snapshot file");
         int version = BinaryPrimitives.ReadInt32LittleEndian(bytes[20..]);
         if (version != FormatVersion)
+        {
             throw new InvalidDataException(
                 $"the file has format version {version}, but this build supports only version {FormatVersion}. Use a newer version of Coordinator");
+        }
         long Number(ReadOnlySpan<byte> all, int i) => BinaryPrimitives.ReadInt64LittleEndian(all[(48 + (i * sizeof(long)))..]);
         return new SnapshotFileHeader
         {

@@ -98,8 +98,10 @@ internal sealed class EntryApplier(
         history.Sightings.Keep(replica.State.Membership);
         Guid storageId = replica.Stored.StorageId;
         if (replica.State.Membership.Find(replica.Key.Peer) is { } listed && listed.StorageId != storageId)
+        {
             service.Halt(ServiceState.Quarantined,
                 $"The storage ID in the database ({storageId}) differs from the one in the replicated membership ({listed.StorageId}).");
+        }
     }
 
     /// <summary>

@@ -22,8 +22,10 @@ internal sealed class RequestQuota : IDisposable
     {
         _perSecond = perSecond;
         if (perSecond > 0)
+        {
             _limiter = PartitionedRateLimiter.Create<Caller, string>(
                 caller => RateLimitPartition.GetTokenBucketLimiter(KeyOf(caller), _ => BucketOf(perSecond)));
+        }
     }
 
     /// <summary>Charges one request to the caller's quota.</summary>

@@ -127,8 +127,8 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     /// </summary>
     public NpgsqlDataSource OpenMessages()
     {
-        NpgsqlConnectionStringBuilder messages =
-            new(ConnectionSettings.Build(new PeerDatabaseOptions { ConnectionString = ConnectionString, DataSource = DataSource }))
+        PeerDatabaseOptions database = new() { ConnectionString = ConnectionString, DataSource = DataSource };
+        NpgsqlConnectionStringBuilder messages = new(ConnectionSettings.Build(database))
         {
             SearchPath = OrleansTables.Schema,
             Pooling = false,

@@ -104,9 +104,11 @@ internal sealed class InstanceRun(
     {
         await using NpgsqlConnection connection = await tables.OpenConnectionAsync(stopping);
         if (!_hasChosen)
+        {
             await (options.Connections == InstanceConnections.ThroughDatabase
                 ? PrimaryInstance.BeginAsync(connection, stopping)
                 : PrimaryInstance.EndAsync(connection, stopping));
+        }
         _hasChosen = true;
         return await PrimaryInstance.ReadAsync(connection, stopping);
     }

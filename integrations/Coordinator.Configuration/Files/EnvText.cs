@@ -105,9 +105,11 @@ internal static class EnvText
     private static string ToName(string path)
     {
         if (path.Contains(Separator, StringComparison.Ordinal))
+        {
             throw new FormatException(
                 $"\"{path}\" cannot be written as an environment variable because it contains \"{Separator}\", "
                 + $"which separates the segments of a setting's name.");
+        }
         return path.All(c => char.IsLetterOrDigit(c) || InNames.Contains(c, StringComparison.Ordinal))
             ? path.Replace(":", Separator, StringComparison.Ordinal)
             : throw new FormatException(
@@ -148,9 +150,11 @@ internal static class EnvText
         if (at < text.Length && text[at] is '"' or '\'')
             return ReadQuoted(text, at, assigner switch { PowerShell => '`', Cmd => null, _ => '\\' }, out next);
         if (at < text.Length && CurlyQuotes.Contains(text[at], StringComparison.Ordinal))
+        {
             throw new FormatException(
                 $"The value at {PlaceOf(text, at)} begins with the typographic quote {text[at]}. "
                 + $"Use straight quotes, and keep {text[at]} only if it is part of the value.");
+        }
         int end = EndOfLine(text, at);
         next = end + 1;
         string line = text[at..end];
@@ -201,7 +205,9 @@ internal static class EnvText
         // Text after a semicolon is a comment unless it looks like another assignment.
         if (rest.StartsWith(';') && rest[1..].Trim() is var more
             && (AssignerOf(more) is not null || more.IndexOfAny(['=', ' ']) is > 0 and var sign && more[sign] == '='))
+        {
             throw AnotherIn(text, text.IndexOf(more, i, StringComparison.Ordinal));
+        }
         next = end + 1;
         return value.ToString();
     }

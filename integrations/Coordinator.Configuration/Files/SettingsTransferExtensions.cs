@@ -109,9 +109,11 @@ public static class SettingsTransferExtensions
             try
             {
                 if (!SettingPath.IsPart(SettingPath.Split(path)[0]))
+                {
                     throw new FormatException(
                         $"The key \"{entry.Key}\" cannot be exported because it has a separator directly after \"{prefix}\", "
                         + $"which a settings file cannot represent.");
+                }
                 tree.Put(path, ToNode(entry));
             }
             catch (FormatException e)

@@ -16,10 +16,14 @@ internal static class PeerCommands
             List<GroupInfo> groups = await ClusterCommands.ReadAsync(client, parsed.GetValue(ClusterCommands.Group), cancelled);
             JsonObject status = await ClusterCommands.ReadStatusAsync(parsed, cancelled);
             if (Output.IsJson(parsed))
+            {
                 groups.ForEach(group => group.Peers.ToList()
                     .ForEach(peer => Output.WriteJson(new { group.Group, Peer = ClusterCommands.JsonOf(group, peer, status) })));
+            }
             else
+            {
                 ClusterCommands.WritePeers(groups, status);
+            }
             return ExitCode.Done;
         });
         return peers;

@@ -17,8 +17,10 @@ internal static class SiloTable
         if (silos.Length == 0 && status["program"] is not null)
             Console.WriteLine($"version {ProgramOf(status)}");
         if (silos.Length > 0)
+        {
             Output.WriteTable(["silo", "url", "link", "program"],
                 silos.Select(silo => (IReadOnlyList<string>)[$"{silo["silo"]}", $"{silo["url"]}", $"{silo["link"]}", ProgramOf(silo)]));
+        }
         foreach (string warning in WarningsOf(status))
             Console.WriteLine(Output.Printable(warning));
     }

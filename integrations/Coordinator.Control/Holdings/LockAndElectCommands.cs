@@ -43,9 +43,11 @@ internal static class LockAndElectCommands
             string name = parsed.GetRequiredValue(held.Name);
             options = options with { AtLeastFor = parsed.GetValue(atLeast) ?? TimeSpan.Zero };
             if (parsed.GetValue(limit) is { } permits)
+            {
                 return parsed.GetValue(shared)
                     ? throw new ArgumentException("--shared and --limit cannot be used together.")
                     : await client.Semaphores.AcquireAsync(name, permits, 1, options, cancelled);
+            }
             return parsed.GetValue(shared)
                 ? await client.ReaderWriterLocks.AcquireReadLockAsync(name, options, cancelled)
                 : await client.Locks.AcquireAsync(name, options, cancelled);

@@ -213,8 +213,10 @@ internal sealed class CrontabRun(
     {
         HoldingDescription? held = await client.Locks.DescribeAsync(name, stopping);
         if (held is { Holders: [var holder, ..] } && (await client.Jobs.ReadAsync(name, stopping))?.Run is null)
+        {
             throw new LockNotAcquiredException(name,
                 $"Cannot run {name}: {holder.SessionMetadata} holds the lock of that name for something other than a run.", held);
+        }
         await Task.Delay(LookInterval, time, stopping);
     }
 

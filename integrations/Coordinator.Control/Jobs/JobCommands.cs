@@ -121,7 +121,8 @@ internal static class JobCommands
 
     private static string NextOf(JobDescription job) =>
         job.Pending is { } pending && (pending.IsAskedFor || !job.IsPaused)
-            ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
+            ? $"{(pending.IsAskedFor ? "requested" : $"attempt {pending.Attempt}")}"
+                + $"{(pending.Wait > TimeSpan.Zero ? $" in {Durations.Format(pending.Wait)}" : "")}"
         : job.IsPaused ? "paused"
         : job.NextDue is { } next ? TimeText.Format(next)
         : "unknown";

@@ -126,13 +126,17 @@ internal static class ConfigCommands
             if (parsed.GetValue(IfVersion) is { } version)
                 options = version == 0 ? options with { MustNotExist = true } : options with { ExpectedVersion = version };
             if (parsed.GetValue(type) is null && InputText.IsInCodePage(bytes))
+            {
                 await Console.Error.WriteLineAsync(
                     "coordctl: the value is neither UTF-8 nor UTF-16, so applications cannot read it as a setting. "
                     + "If it is text, specify its encoding, for example --encoding windows-1252.");
+            }
             if (JsonProblem(bytes, options.ContentType ?? "") is { } problem)
+            {
                 await Console.Error.WriteLineAsync(
                     $"coordctl: the value looks like JSON but is invalid: {problem} It is stored unchanged, "
                     + $"and applications that read it keep the previous value.");
+            }
             await using CoordinatorClient client = Connection.Open(parsed);
             ConfigRevision written = await client.Configuration.PutAsync(parsed.GetRequiredValue(key), bytes, options, cancelled);
             if (Output.IsJson(parsed))

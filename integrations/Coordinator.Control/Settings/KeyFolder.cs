@@ -47,7 +47,9 @@ internal static class KeyFolder
         // It also restores which keys take effect as settings.
         foreach (string below in Separators.Select(separator => name + separator)
             .Where(below => keys.Any(key => key.StartsWith(below, StringComparison.Ordinal))))
+        {
             made = await configuration.RollBackSettingsAsync(below, revision, cancelled);
+        }
         return made;
     }
 

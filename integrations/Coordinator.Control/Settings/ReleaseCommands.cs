@@ -41,15 +41,23 @@ internal static class ReleaseCommands
             if (parsed.GetValue(isWaiting))
                 await made.WaitUntilAdoptedAsync(cancelled);
             if (Output.IsJson(parsed))
+            {
                 Output.WriteJson(Shown(made));
+            }
             else if (made.Keys.Count == 0)
+            {
                 Console.WriteLine("Nothing was changed. The settings already have these values.");
+            }
             else if (made.IsPublished)
+            {
                 Console.WriteLine($"{Count(made)} changed for all instances (release {made.Id})");
+            }
             else
+            {
                 Console.WriteLine(
                     $"{Count(made)} changed for instances with the label {made.First} (release {made.Id}). "
                     + $"Next, run coordctl config publish {made.Prefix}, or coordctl config drop {made.Prefix}");
+            }
             return ExitCode.Done;
         });
         return release;
@@ -88,16 +96,24 @@ internal static class ReleaseCommands
             foreach (string key in kept)
                 await Console.Error.WriteLineAsync($"coordctl: {Output.Printable(key)} was not reverted because it has changed since the rollout.");
             if (Output.IsJson(parsed))
+            {
                 Output.WriteJson(Shown(release));
+            }
             else if (wasDropped)
+            {
                 Console.WriteLine($"Nothing was changed. Release {release.Id} was already dropped ({Output.Printable(release.Reason ?? "")}).");
+            }
             else if (wasPublished)
+            {
                 Console.WriteLine(
                     $"release {release.Id} was dropped. It had been published to all instances. "
                     + $"Reverted: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
+            }
             else
+            {
                 Console.WriteLine(
                     $"release {release.Id} was dropped. Instances with the label {release.First} use the same settings as all other instances again.");
+            }
             return ExitCode.Done;
         });
         return drop;

@@ -36,8 +36,10 @@ internal static class TransferCommands
             IReadOnlyList<Setting> settings = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
             // Empty input usually means that an earlier command in the pipeline failed.
             if (parsed.GetValue(deletes) && settings.Count == 0)
+            {
                 throw new ArgumentException(
                     "The files contain no settings, so --delete would delete every key under the prefix. To delete keys, use \"config rm\".");
+            }
             ImportOptions options = new() { DeletesOthers = parsed.GetValue(deletes), IsTrial = true };
             await using CoordinatorClient client = Connection.Open(parsed);
             string prefix = parsed.GetRequiredValue(Prefix);
@@ -75,8 +77,10 @@ internal static class TransferCommands
             foreach (string problem in leftOut)
                 await Console.Error.WriteLineAsync($"coordctl: omitted: {Output.Printable(problem)}");
             if (settings.Count == 0 && leftOut.Count == 0)
+            {
                 await Console.Error.WriteLineAsync(
                     $"coordctl: there are no settings under {prefix}. {await NearbyPrefixes.DescribeAsync(client.Configuration, prefix, cancelled)}");
+            }
             // Report an incomplete export with its own exit code, because importing that file with --delete would
             // delete the omitted keys.
             int code = leftOut.Count == 0 ? ExitCode.Done : ExitCode.Incomplete;
@@ -105,9 +109,11 @@ internal static class TransferCommands
         {
             byte[] content = await InputText.ReadAsync(file, cancelled);
             if (encoding is null && InputText.IsInCodePage(content))
+            {
                 throw new FormatException(
                     $"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). "
                     + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
+            }
             IReadOnlyList<Setting> read = SettingsFile.Parse(
                 InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
             // Reject a setting name with an empty segment before merging the files. After the merge, the empty segment

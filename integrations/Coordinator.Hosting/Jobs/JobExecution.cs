@@ -153,9 +153,11 @@ internal sealed class JobExecution(
     private string PlanRetry(RunResult result)
     {
         if (Options.RetryDelayAfter(start.Failures + 1) is not { } delay)
+        {
             return Options.Retries == 0
                 ? "The run will not be retried because Retries is 0."
                 : "The run will not be retried because all Retries have been used.";
+        }
         result.RetryAfterUs = (long)delay.TotalMicroseconds;
         return $"The run will be retried after {delay}.";
     }

@@ -19,8 +19,10 @@ internal static class JobProblem
         // Report a last run that failed and will not be retried. Skip it if the job was resumed after that failure,
         // because the operator then already knows about it.
         if (job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && last.DueUnixMs >= job.DueAfterUnixMs)
+        {
             return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} "
                 + $"{Describe(last)} and will not be retried.";
+        }
         // Find the latest scheduled run that should have succeeded by now.
         DateTimeOffset? due = within is { } time
             ? schedule.UpTo(now - time)

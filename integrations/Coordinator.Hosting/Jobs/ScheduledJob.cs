@@ -5,7 +5,7 @@ namespace Coordinator.Hosting;
 /// <summary>The base class for work that runs on a schedule. One instance of the application starts each run.</summary>
 /// <remarks>
 /// Register the job with
-/// <see cref="ScheduledJobServiceCollectionExtensions.AddScheduledJob{TJob}(Microsoft.Extensions.DependencyInjection.IServiceCollection, string, Action{ScheduledJobOptions})"/>.
+/// <c>AddScheduledJob</c>.
 /// Each run creates a new object in its own service scope, so you can inject scoped services.
 /// </remarks>
 public abstract class ScheduledJob

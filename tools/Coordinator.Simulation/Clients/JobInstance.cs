@@ -66,7 +66,11 @@ internal sealed class JobInstance(World world, long periodMs, long clockErrorMs,
         {
             _hasLeft = _isLeaving;
             if (!_isLeaving)
-                Ask(new Command { CreateSession = new CreateSession { Nonce = ByteString.CopyFrom(random.Bytes(16)), TtlUs = random.Between(600, 5_000) * 1_000 } }, Begin);
+            {
+                Ask(
+                    new Command { CreateSession = new() { Nonce = ByteString.CopyFrom(random.Bytes(16)), TtlUs = random.Between(600, 5_000) * 1_000 } },
+                    Begin);
+            }
             return;
         }
         if (_isLeaving)

@@ -71,8 +71,10 @@ internal sealed partial class LibraryClient
     private void Hold(ClientMachine machine, Holding holding)
     {
         if (!_held.TryGetValue(holding.Session, out List<Holding>? held))
+        {
             throw new InvariantViolation("mutual exclusion for clients",
                 $"client {Number} was granted {holding.Name} in session {holding.Session.Id}, which it has already lost");
+        }
         held.Add(holding);
         Invariants.HoldingTaken(this, holding);
         world.Trace.Add($"client {Number}: holds {holding.Name} with token {holding.Token}");

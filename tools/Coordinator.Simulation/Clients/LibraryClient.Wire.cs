@@ -111,8 +111,10 @@ internal sealed partial class LibraryClient
         _held.TryAdd(session, []);
         ClientMachine? machine = _machine;
         if (!_sentAtUs.TryGetValue(lifetime.Start.Monotonic, out long sentUs))
+        {
             throw new Engine.InvariantViolation("the client's deadline comes first",
                 $"client {Number}: the lifetime of session {session.Id} starts at {lifetime.Start}, when no request was sent");
+        }
         Invariants.SessionCompleted(
             new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
         // After the machine has slept, the session stays in doubt until the cluster confirms a request that was sent

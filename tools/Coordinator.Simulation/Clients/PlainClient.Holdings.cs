@@ -126,8 +126,11 @@ internal sealed partial class PlainClient
     {
         int dice = random.Below(5);
         if (dice == 0)
+        {
             AcquireOther(session, new AcquireLock { Name = held.Name, Upgrade = true, WaitUs = random.Skewed(10_000, 2_000_000) });
+        }
         else if (dice < 4)
+        {
             AcquireOther(session, new AcquireLock
             {
                 Name = held.Name,
@@ -136,8 +139,11 @@ internal sealed partial class PlainClient
                 OwnEnd = random.Chance(0.5),
                 MaxHoldUs = random.Chance(0.5) ? random.Between(100, 3_000) * 1_000 : 0,
             });
+        }
         else
+        {
             AskInSession(session, new Command { DowngradeLock = new DowngradeLock { Name = held.Name } }, Count(Happening.Downgraded));
+        }
     }
 
     private void Lead(ClientSession session, OtherHolding election)

@@ -36,8 +36,10 @@ internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : 
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
+            {
                 Require(machine.State.AppliedIndex == log.LastIndex,
                     () => $"peer {peer.Id} has applied index {machine.State.AppliedIndex}, but the history ends at {log.LastIndex}");
+            }
         }
     }
 

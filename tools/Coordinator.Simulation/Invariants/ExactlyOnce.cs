@@ -34,8 +34,10 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
         else if (result.Error == ErrorCode.Ok)
         {
             foreach (string value in ValuesOf(command, result.Outcome))
+            {
                 Require(_revisionOfValue.TryAdd(value, result.Revision),
                     () => $"entry {entry.Index} writes a value that revision {_revisionOfValue[value]} already wrote");
+            }
         }
     }
 
@@ -51,8 +53,10 @@ internal sealed class ExactlyOnce(HoldingLedger ledger) : Invariant
             () => $"client {client.Number} received a response to request {command.RequestId} of session {command.SessionId}, "
                 + $"which is not in the log: {response.Result}");
         if (_first.TryGetValue((command.SessionId, command.RequestId), out CommandResult? first))
+        {
             Require(first.Equals(response.Result) || IsRepeatOf(first, response.Result),
                 () => $"client {client.Number} received {response.Result}, but the log has {first}");
+        }
     }
 
     private static bool IsWrite(Command command) => command.OperationCase

@@ -43,7 +43,9 @@ internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
                 () => $"client {client.Number} still relies on {held.Name} with token {held.Token} in session {held.Session.Id}, which has ended in the log");
         }
         foreach (Lease lease in client.BelievedLeases)
+        {
             Require(!_over.Contains((HoldingKind.Lease, lease.Name, 0, lease.Id)),
                 () => $"client {client.Number} still relies on lease {lease.Id} of {lease.Name}, which has ended in the log");
+        }
     }
 }

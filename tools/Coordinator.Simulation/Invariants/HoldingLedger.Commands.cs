@@ -112,8 +112,10 @@ internal sealed partial class HoldingLedger
         ObservedClaim held = Array.Find(fitting, one => one.RequestId == request && request != 0) ?? fitting[0];
         bool isOver = held.EndHold(request, LogTimeUs);
         if (isOver != (result.Holds == 0))
+        {
             throw new Engine.InvariantViolation("holds are counted",
                 $"entry {_index} reports {result.Holds} remaining holds of {held}, which does not match the ledger");
+        }
         if (!isOver)
             return;
         ReportRemainingHoldsExpired(held);

@@ -92,8 +92,10 @@ internal sealed partial class InvariantSet
         long stored = process.Owner.Database.Find(process.Owner.Key)?.Epoch ?? 0;
         bool isOutdated = machine.Detail == FeatureLevels.Unsupported(FeatureLevels.Known, process.ProgramLevel);
         if (isQuarantine ? !process.Owner.IsLost : stored <= process.Epoch && !process.Owner.IsLost && !isOutdated)
+        {
             throw new InvariantViolation("no false alarm",
                 $"peer {process.Peer}.{process.Epoch} (stored epoch {stored}) went out of service without a cause: {machine.Detail}");
+        }
         if (isQuarantine && process.Owner.IsOld)
         {
             bool byFile = machine.Detail!.Contains(StorageWitness.Title, StringComparison.Ordinal);

@@ -32,10 +32,14 @@ internal sealed class LinearizableReads(CommittedLog log, HoldingLedger ledger, 
         ConfigEntry?[] entries = [.. config.AllKeys(list.Prefix).Select(key => config.AtIndex(key, index)?.Entry)];
         int count = entries.Count(entry => entry is not null);
         if (list.CountOnly)
+        {
             Require(response.Count == count,
                 () => $"client {client.Number} counted {response.Count} keys under {list.Prefix} at {index}, but expected {count}");
+        }
         else
+        {
             CheckEntries(client, entries, index, response);
+        }
     }
 
     private void CheckEntries(SimulatedClient client, IEnumerable<ConfigEntry?> entries, long index, QueryAnswer response)

@@ -49,8 +49,10 @@ internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant
         foreach (SimulatedPeer peer in world.Peers)
         {
             if (world.IsSound(peer) && peer.Newest?.Machine is { } machine)
+            {
                 Require(machine.State.SessionCount == 0,
                     () => $"peer {peer.Id} still has {machine.State.SessionCount} sessions after all clients have stopped");
+            }
         }
     }
 }

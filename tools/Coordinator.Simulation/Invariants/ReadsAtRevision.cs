@@ -57,9 +57,13 @@ internal sealed class ReadsAtRevision(ConfigLedger ledger, Happenings happenings
             : [.. ledger.AllKeys(query.ListConfig.Prefix).Select(key => ledger.AtRevision(key, revision)?.Entry)];
         ConfigEntry[] expected = [.. all.OfType<ConfigEntry>()];
         if (query.ListConfig is { CountOnly: true })
+        {
             Require(response.Count == expected.Length, () => $"{asked}: got {response.Count} keys, but expected {expected.Length}");
+        }
         else
+        {
             Require(response.Entries.SequenceEqual(expected),
                 () => $"{asked}: got {string.Join(' ', response.Entries)}, but expected {string.Join(' ', expected.AsEnumerable())}");
+        }
     }
 }

@@ -140,10 +140,14 @@ public sealed class ClusterOptionsReaderTests
         {
             File.WriteAllText(file, """{ "Coordinator": { "DataFolder": "/süd" } }""", Encoding.GetEncoding(encoding));
             if (isRead)
+            {
                 Assert.Equal("/süd", OptionsReader.Read(SiloConfiguration.Load(["--config", file])).DataFolder);
+            }
             else
+            {
                 Assert.Contains("not encoded in UTF-8",
                     Assert.Throws<StartupException>(() => SiloConfiguration.Load(["--config", file])).Message, StringComparison.Ordinal);
+            }
         }
         finally
         {

@@ -16,7 +16,7 @@ internal sealed record AccessPolicyJson(
         AccessPolicy policy = new()
         {
             Enabled = fields.Flag("enabled") ?? true,
-            AuditKept = (int)(fields.NonNegativeNumber("auditKept") ?? 0),
+            AuditKept = int.CreateSaturating(fields.NonNegativeNumber("auditKept") ?? 0),
         };
         foreach (RequestFields role in fields.List("roles"))
             policy.Roles.Add(Checked(fields, role, ReadRole(role)));
@@ -64,10 +64,14 @@ internal sealed record AccessPolicyJson(
         {
             int at = Array.FindIndex(known, one => NameOf(one).Equals(text, StringComparison.OrdinalIgnoreCase));
             if (at >= 0)
+            {
                 read.Add(known[at]);
+            }
             else
+            {
                 fields.Reject(ErrorCode.InvalidRequest,
                     $"\"{name}\" contains the invalid value \"{text}\". Allowed values: {string.Join(", ", known.Select(NameOf))}.");
+            }
         }
         return [.. read];
     }

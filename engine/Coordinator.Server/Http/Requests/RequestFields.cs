@@ -82,11 +82,15 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
         if (NonNegativeNumber("group") is not { } group)
             return;
         if (group < groups)
+        {
             RequireGroup((int)group, "\"group\"");
+        }
         else
+        {
             Reject(ErrorCode.InvalidRequest, groups == 1
                 ? "\"group\" must be 0 because the cluster has only one group."
                 : $"\"group\" must be from 0 to {groups - 1}.");
+        }
     }
 
     /// <summary>

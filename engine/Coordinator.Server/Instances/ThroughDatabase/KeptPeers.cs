@@ -78,6 +78,8 @@ internal sealed class KeptPeers : IAsyncDisposable
         _report(facts);
         if (Groups.Groups.SelectMany(group => group.Peers)
             .FirstOrDefault(peer => peer.Status.Service == ServiceState.Stopped || peer.IsToBeRenewed) is { } ended)
+        {
             _ended.TrySetResult(ended.Status.Detail ?? "The peer has stopped.");
+        }
     }
 }
