@@ -51,7 +51,8 @@ public sealed record AcquireOptions
     /// </remarks>
     /// <example>
     /// <code>
-    /// await using LockHandle? job = await client.Locks.TryAcquireAsync("jobs/nightly", new() { AtLeastFor = TimeSpan.FromMinutes(10) });
+    /// await using LockHandle? job = await client.Locks.TryAcquireAsync(
+    ///     "jobs/nightly", new() { AtLeastFor = TimeSpan.FromMinutes(10) });
     /// </code>
     /// </example>
     public TimeSpan AtLeastFor { get; init; }

@@ -198,7 +198,7 @@ public sealed class BlockingWorkTests
     {
         for (int run = 1; ; run++)
         {
-            using Standstill ofSilo = new(ofPool: true);
+            using SimulatedStall ofSilo = new(ofPool: true);
             await using FakeSilo silo = await FakeSilo.StartAsync();
             using UserProcess program = UserProcess.Start("hold", silo.Address);
             string begun = await program.ReadAsync();

@@ -48,7 +48,7 @@ internal static class UserProgram
     /// </summary>
     private static void Hold(string address)
     {
-        using Standstill stall = new();
+        using SimulatedStall stall = new();
         using ManualResetEventSlim done = new();
         CoordinatorClient client = ClientOf(address);
         LockHandle handle = client.Locks.AcquireAsync("a", WaitTimeout).GetAwaiter().GetResult();

@@ -197,7 +197,7 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// </summary>
     public async Task StopAsync(UnixSignal signal = UnixSignal.Terminate)
     {
-        using Standstill stall = new();
+        using SimulatedStall stall = new();
         long from = Stopwatch.GetTimestamp();
         SignalGroup(signal);
         int code = await ExitAsync();

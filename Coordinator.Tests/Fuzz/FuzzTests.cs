@@ -40,7 +40,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         await silo.ReadyAsync();
         await using Bystander bystander = await Bystander.StartAsync(home.Address);
         await using CoordinatorClient operating = new(home.Address.ToString());
-        GroupKeeper primary = new(operating);
+        VoterRestorer restorer = new(operating);
         FuzzRun run = new(new FuzzTarget(home.Address, bystander.SessionId), Routes(), seed);
         if (Environment.GetEnvironmentVariable("COORDINATOR_FUZZ_CASE")?.Split(':') is [var kind, var number])
         {
@@ -52,7 +52,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
         SiloUse before = SiloUse.Of(silo.Pid);
         long startedAt = Stopwatch.GetTimestamp();
         using CancellationTokenSource keeping = new();
-        Task kept = Task.Run(() => primary.RunAsync(keeping.Token));
+        Task kept = Task.Run(() => restorer.RunAsync(keeping.Token));
         await run.RunAsync(1, cases);
         TimeSpan took = Stopwatch.GetElapsedTime(startedAt);
         await keeping.CancelAsync();
@@ -60,12 +60,12 @@ public sealed class FuzzTests(ITestOutputHelper output)
         (TimeSpan p99, int requests) = await bystander.StopAsync();
         output.WriteLine($"seed {seed}: {cases} cases in {took.TotalSeconds:F0} s, {cases / took.TotalSeconds:F0}/s: {run.Counts}");
         AssertNothingFound(run);
-        await primary.RestoreAsync(MaxSettle);
+        await restorer.RestoreAsync(MaxSettle);
         SiloUse after = await SettledAsync(silo.Pid, before);
         output.WriteLine(
             $"bystander: {requests} requests, p99 {p99.TotalMilliseconds:F0} ms; resident {before.ResidentBytes >> 20} MiB before, "
             + $"{after.ResidentBytes >> 20} MiB after; {before.Sockets} sockets before, {after.Sockets} after; "
-            + $"{primary.Repairs} peers added or removed to have three again");
+            + $"{restorer.Repairs} peers added or removed to have three again");
 
         Assert.True(bystander.HoldsItsLock, "The bystander's session has ended.");
         Assert.True(p99 < P99Max, $"The bystander's p99 is {p99}.");

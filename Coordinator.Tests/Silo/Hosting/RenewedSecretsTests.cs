@@ -67,8 +67,7 @@ public sealed class RenewedSecretsTests : IDisposable
     private void Mount(string operatorToken, string keys, string secret, string accepted) =>
         _mounted.Renew(("operator", operatorToken + "\n"), ("keys", keys + "\n"), ("secret", secret + "\n"), ("accepted", accepted + "\n"));
 
-    private CoordinatorOptions Read() =>
-        OperatorTokenFile.ReadOrMake(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
+    private CoordinatorOptions Read() => Read(new Dictionary<string, string?>
     {
         ["Coordinator:Host"] = "Cluster",
         ["Coordinator:DataFolder"] = _folder,
@@ -80,5 +79,8 @@ public sealed class RenewedSecretsTests : IDisposable
         ["Coordinator:Cluster:Silos:0:Id"] = "a",
         ["Coordinator:Cluster:Silos:0:Link"] = "ws://127.0.0.1:7500",
         ["Coordinator:Cluster:Silos:0:Url"] = "http://127.0.0.1:7400",
-    }).Build()));
+    });
+
+    private static CoordinatorOptions Read(Dictionary<string, string?> settings) =>
+        OperatorTokenFile.ReadOrMake(OptionsReader.Read(new ConfigurationBuilder().AddInMemoryCollection(settings).Build()));
 }

@@ -54,7 +54,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     internal SiloGroupOptions Options => _silo.Options;
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal ClusterFounding? Bootstrap => _silo.Founding;
+    internal SiloBootstrap? Bootstrap => _silo.Founding;
 
     /// <summary>The other silos, or <see langword="null"/> if all peers run in this process.</summary>
     internal OtherSilos? Others => Hosted.Others;

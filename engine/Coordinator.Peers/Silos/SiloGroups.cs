@@ -45,7 +45,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
             return;
         // Bootstrap requests concern the whole cluster, so they can be sent through the OtherSilos instance of any
         // group.
-        Founding = new ClusterFounding(database, options, Groups[0].Others!, time, log);
+        Founding = new SiloBootstrap(database, options, Groups[0].Others!, time, log);
         _publisher = new SiloStatusPublisher(this, transport.Tell, time);
         Hosted.OnGroupChanged = _publisher.GroupChanged;
     }
@@ -75,7 +75,7 @@ public sealed partial class SiloGroups : IAsyncDisposable
     internal HostedGroups Hosted { get; }
 
     /// <summary>The cluster bootstrap logic, or <see langword="null"/> in the embedded host.</summary>
-    internal ClusterFounding? Founding { get; }
+    internal SiloBootstrap? Founding { get; }
 
     /// <summary>
     /// The information about this silo that is shown to operators. An instance is never modified after it is assigned.

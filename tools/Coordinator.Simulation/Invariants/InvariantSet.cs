@@ -72,8 +72,8 @@ internal sealed partial class InvariantSet
             new ReadsAtRevision(Config, happenings), new CompactionAgrees(Log, Config), new RevisionsRiseByOne(Log, Config),
             new StoreFollowsLog(Config),
             new LevelSupportedByAll(world), new LevelConfirmed(world), new DivergenceIsFound(), new OldStorageSendsNothing(),
-            new QuiescedPeersHaveNothingPending(world), new RightsAreKept(Rights, Ledger, happenings),
-            new QuotasAreKept(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
+            new QuiescedPeersHaveNothingPending(world), new PermissionsAreEnforced(Rights, Ledger, happenings),
+            new QuotasAreEnforced(Rights, Ledger, Config, happenings), new EachDueRunIsStartedOnce(Ledger, world, happenings),
             new InstancesHaveOneVersion(Releases, Config, happenings),
         ];
     }

@@ -6,7 +6,7 @@ namespace Coordinator.Tests;
 /// Measures the longest time for which this process was paused since this object was created, based on how late a
 /// sleeping thread wakes. Tests use it to tolerate delays that were caused only by such a pause.
 /// </summary>
-internal sealed class Standstill : IDisposable
+internal sealed class SimulatedStall : IDisposable
 {
     private static readonly TimeSpan Nap = TimeSpan.FromMilliseconds(20);
 
@@ -17,7 +17,7 @@ internal sealed class Standstill : IDisposable
 
     /// <summary>Starts measuring.</summary>
     /// <param name="ofPool">Whether thread pool starvation also counts as a pause.</param>
-    public Standstill(bool ofPool = false)
+    public SimulatedStall(bool ofPool = false)
     {
         Thread thread = new(() =>
         {

@@ -17,7 +17,7 @@ namespace Coordinator.Peers;
 /// never revives an old peer.</para>
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
-internal sealed partial class ClusterFounding(
+internal sealed partial class SiloBootstrap(
     PeerDatabase database, SiloGroupOptions options, OtherSilos others, TimeProvider time, ILogger log)
 {
     private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(300);

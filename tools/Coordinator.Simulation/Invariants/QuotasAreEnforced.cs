@@ -8,7 +8,7 @@ namespace Coordinator.Simulation.Invariants;
 /// Checks that no entry takes an identity or prefix above the quota at its log position, and that no request is
 /// rejected for a quota that it would not exceed. Each replica's usage counts must match the actual usage.
 /// </summary>
-internal sealed class QuotasAreKept(RightsLedger rights, HoldingLedger holdings, ConfigLedger config, Happenings happenings) : Invariant
+internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdings, ConfigLedger config, Happenings happenings) : Invariant
 {
     private const int EntriesPerRecount = 8;
 

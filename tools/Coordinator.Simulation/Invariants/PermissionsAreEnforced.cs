@@ -14,7 +14,7 @@ namespace Coordinator.Simulation.Invariants;
 /// A policy change must end exactly those sessions, waits and grants that the new policy forbids. A retry must get the
 /// result of the first attempt.
 /// </remarks>
-internal sealed class RightsAreKept(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
+internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
 {
     /// <summary>Whether each request was allowed. For a wait, whether it was still allowed when it ended.</summary>
     private readonly Dictionary<(long Session, long Request), bool> _allowed = [];

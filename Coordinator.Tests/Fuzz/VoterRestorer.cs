@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Fuzz;
 /// Acts as an operator while the fuzzing clients add and remove peers. It returns the group to three voters, so that
 /// the server's memory and socket usage can be compared before and after the run.
 /// </summary>
-internal sealed class GroupKeeper(CoordinatorClient client)
+internal sealed class VoterRestorer(CoordinatorClient client)
 {
     private const int Voters = 3;
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);

@@ -9,7 +9,7 @@ namespace Coordinator.Peers;
 /// Invariant: a cluster is bootstrapped only if all silos are reachable, none knows of a cluster, and all have the same
 /// configuration.
 /// </remarks>
-internal sealed partial class ClusterFounding
+internal sealed partial class SiloBootstrap
 {
     /// <summary>
     /// Returns the bootstrap record of an existing or newly created cluster, or <see langword="null"/> if this silo
