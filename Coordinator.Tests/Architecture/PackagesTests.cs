@@ -14,9 +14,6 @@ public sealed class PackagesTests
 
     public static TheoryData<string> Names => [.. Packages.Keys];
 
-    /// <summary>The packages that applications compile against. Tool packages are excluded.</summary>
-    internal static IEnumerable<string> Libraries => Packages.Where(package => !package.Value.Descendants("PackAsTool").Any()).Select(package => package.Key);
-
     [Theory]
     [MemberData(nameof(Names))]
     public void A_package_depends_only_on_packable_projects_and_minimum_package_versions(string name)

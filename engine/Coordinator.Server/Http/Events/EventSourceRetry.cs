@@ -25,6 +25,6 @@ internal static class EventSourceRetry
         text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, problem);
         context.Response.StatusCode = StatusCodes.Status200OK;
         context.Response.ContentType = EventStream.ContentType;
-        return Replies.WriteBodyAsync(context, text.TakePiece());
+        return HttpResponses.WriteBodyAsync(context, text.TakePiece());
     }
 }

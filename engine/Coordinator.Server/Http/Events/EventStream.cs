@@ -25,7 +25,7 @@ internal sealed class EventStream(
     {
         HttpResponse response = context.Response;
         context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-        Replies.SetSecurityHeaders(response.Headers);
+        HttpResponses.SetSecurityHeaders(response.Headers);
         response.ContentType = ContentType;
         // Without this header, proxies buffer the response.
         response.Headers["X-Accel-Buffering"] = "no";

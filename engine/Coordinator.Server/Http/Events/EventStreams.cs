@@ -78,7 +78,7 @@ internal sealed class EventStreams(
         // Wait for the first batch of watch events before sending the HTTP status, so that an invalid watch gets a
         // regular error response.
         WatchPage first = (await pages.NextAsync(Timeout.InfiniteTimeSpan, time))!;
-        Replies.SetPositionHeaders(context, first.Position);
+        HttpResponses.SetPositionHeaders(context, first.Position);
         if (first.Error != ErrorCode.Ok)
         {
             await Problems.WriteAsync(context, first.Error, first.Message, quota: first.Quota);

@@ -38,7 +38,7 @@ internal static class AtRevision
             await Problems.WriteAsync(context, response.Error, ErrorText.WithOldestTime(response), response.LeaderHint);
             return null;
         }
-        Replies.SetHeader(context, Header, response.Revision);
+        HttpResponses.SetHeader(context, Header, response.Revision);
         return response.Revision;
     }
 

@@ -53,7 +53,7 @@ internal static class HttpCommands
         CommandAnswer response = command.AcquireLock is { WaitUs: not 0 }
             ? await WaitAsync(context, gateway, command, fields, caller)
             : await gateway.ExecuteAsync(fields.RequestedGroup, command, caller, context.RequestAborted);
-        Replies.SetPositionHeaders(context, response.Position);
+        HttpResponses.SetPositionHeaders(context, response.Position);
         if (response.Result.Error == ErrorCode.Ok)
             return response;
         await Problems.WriteAsync(context, response.Result.Error, response.Message, response.LeaderHint, quota: response.Result.Quota);

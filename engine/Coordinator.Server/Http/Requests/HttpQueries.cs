@@ -27,7 +27,7 @@ internal static class HttpQueries
         }
         QueryAnswer response = await gateway.QueryAsync(
             fields.RequestedGroup, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets);
-        Replies.SetPositionHeaders(context, response.Position);
+        HttpResponses.SetPositionHeaders(context, response.Position);
         if (response.Error == ErrorCode.Ok)
             return response;
         await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
@@ -39,9 +39,9 @@ internal static class HttpQueries
     /// state that is older than that response (safety rule 23).
     /// </summary>
     public static long SeenIndex(HttpContext context, RequestFields fields) =>
-        TryReadNumber(context.Request.Headers[Replies.IndexHeader], out long? index)
+        TryReadNumber(context.Request.Headers[HttpResponses.IndexHeader], out long? index)
             ? index ?? 0
-            : fields.Reject(ErrorCode.InvalidRequest, $"{Replies.IndexHeader} must be an integer: the index from an earlier response.");
+            : fields.Reject(ErrorCode.InvalidRequest, $"{HttpResponses.IndexHeader} must be an integer: the index from an earlier response.");
 
     /// <summary>Parses a numeric header.</summary>
     /// <param name="number">The value, or null if the header is missing.</param>

@@ -26,7 +26,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         fields.RequireGroup(0, "the access policy");
         Query query = new() { GetAccessPolicy = new GetAccessPolicy() };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(response.AccessPolicy));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.AccessPolicyJson, AccessPolicyJson.Of(response.AccessPolicy));
     }
 
     /// <summary>
@@ -85,7 +85,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
             group++;
             taken = Math.Max(taken, group);
         }
-        await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.VersionJson, new(Version: put.Policy.Version));
     }
 
     private static string DescribePartialUpdate(int taken, int group, CommandAnswer rejection)
@@ -134,7 +134,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         }
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListQuotas = list }, fields) is not { } response)
             return;
-        await Replies.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.QuotaPageJson, new(
             response.QuotasEnforced, response.Quotas.Select(use => QuotaJson.Of(use, gateway.WatchesOf)), response.More));
     }
 
@@ -149,7 +149,7 @@ internal sealed class AccessResource(CheckedGateway gateway)
         QueryAnswer rights = await gateway.QueryAsync(
             0, new Query { Serializable = true, CheckAccess = new CheckAccess() }, caller, context.RequestAborted);
         AccessPolicy? policy = rights.Error == ErrorCode.Ok ? rights.AccessPolicy : null;
-        await Replies.WriteAsync(context, ResponseJson.Default.CallerJson, new(
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.CallerJson, new(
             identity.Name, identity.Groups, identity.Operator, policy?.Enabled,
             policy is { Enabled: true } ? policy.Roles.SelectMany(role => role.Grants).Select(GrantJson.Of) : null));
     }

@@ -41,7 +41,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         fields.RequireGroup(0, "the access token request");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateAccessToken = create }, fields) is not { Result: var result })
             return;
-        await Replies.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.NewTokenJson, new(
             token, JsonFormat.Id(result.Token), create.Identity, ExpiryOf(create.ExpiresUnixMs)));
     }
 
@@ -55,7 +55,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         };
         fields.RequireGroup(0, "the access token request");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAccessTokens = list }, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(response.AccessTokens.Select(ToJson), response.More));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.TokenPageJson, new(response.AccessTokens.Select(ToJson), response.More));
     }
 
     private async Task EndAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -66,7 +66,7 @@ internal sealed class AccessTokenResource(CheckedGateway gateway, HttpInterfaceO
         fields.RequireGroup(0, "the access token request");
         Command command = new() { EndAccessToken = new EndAccessToken { TokenId = id } };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await Replies.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.EndedTokenJson, new(JsonFormat.Id(id), Ended: true));
     }
 
     private static TokenJson ToJson(AccessTokenInfo token) => new(

@@ -34,7 +34,7 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rej
             NewestFirst = fields.Choice("order", "oldest", "newest") == "newest",
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListAudit = list }, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(response.Audit.Select(AuditRecordJson.Of), response.More));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.AuditPageJson, new(response.Audit.Select(AuditRecordJson.Of), response.More));
     }
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rej
         Query query = new() { CheckAccess = new CheckAccess { Permission = Permission.Administer } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is null)
             return;
-        await Replies.WriteAsync(context, ResponseJson.Default.RejectionListJson, new(rejections.Latest().Select(rejection => new RejectionJson(
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.RejectionListJson, new(rejections.Latest().Select(rejection => new RejectionJson(
             rejection.Caller, rejection.Address, rejection.What, rejection.Code.ToString(), rejection.Count, rejection.FirstAt, rejection.LastAt))));
     }
 }

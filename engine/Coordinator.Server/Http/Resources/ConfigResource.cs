@@ -55,7 +55,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
     {
         fields.ReadGroup(gateway.Groups);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
-            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task PutAsync(HttpContext context, RequestTarget target, string key)
@@ -87,7 +87,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (expected.ModifyRevision is { } revision)
             command.PutConfig.ExpectedModifyRevision = revision;
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision, result.Version));
     }
 
     private async Task DeleteAsync(HttpContext context, RequestTarget target, string key)
@@ -103,7 +103,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (fields.Validate() is { } rejection)
             await Problems.WriteAsync(context, rejection);
         else if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is { Result: var result })
-            await Replies.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.VersionJson, new(result.Revision));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, string key)
@@ -115,9 +115,9 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is not { } response)
             return;
         ConfigEntry entry = response.Entries[0];
-        Replies.SetHeader(context, "X-Coordinator-Version", entry.Version);
-        Replies.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
-        Replies.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
+        HttpResponses.SetHeader(context, "X-Coordinator-Version", entry.Version);
+        HttpResponses.SetHeader(context, "X-Coordinator-Create-Revision", entry.CreateRevision);
+        HttpResponses.SetHeader(context, "X-Coordinator-Modify-Revision", entry.ModifyRevision);
         if (entry.ModifyUnixMs != 0)
             context.Response.Headers["X-Coordinator-Modified-At"] = AtRevision.TextOf(entry.ModifyUnixMs);
         if (gateway.IsSecret(key))
@@ -129,7 +129,7 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
         // The .NET client can store any text as the content type, including text that is not a valid header value. Use
         // the default content type in that case.
         context.Response.ContentType = IsMediaType(entry.ContentType) ? entry.ContentType : DefaultContentType;
-        await Replies.WriteBodyAsync(context, entry.Value.Memory);
+        await HttpResponses.WriteBodyAsync(context, entry.Value.Memory);
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -158,7 +158,9 @@ internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOption
             IEnumerable<ConfigEntryJson> entries = response.Entries.Select(entry =>
                 new ConfigEntryJson(gateway.SessionsOf(response.Position),
                     entry, WithValue: !list.KeysOnly, IsHidden: !showsSecrets && gateway.IsSecret(entry)));
-            await Replies.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly ? new(Count: response.Count) : new(entries, response.More));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.ConfigPageJson, list.CountOnly
+                ? new(Count: response.Count)
+                : new(entries, response.More));
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed class ForcedReleaseLogResource(CheckedGateway gateway)
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListForcedReleases = list }, fields) is { } response)
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.ForcedReleasePageJson, new(
                 response.ForcedReleases.Select(forced => ToJson(gateway.SessionsOf(response.Position), forced)), response.More));
         }
     }

@@ -31,7 +31,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         RequestFields fields = QueryString.Read(target.Query);
         ClusterRequest request = new() { Group = group, Describe = new DescribeGroup() };
         if (await ExecuteAsync(context, fields, null, request) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(response.Group));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupJson, ToJson(response.Group));
     }
 
     private async Task AddAsync(HttpContext context, RequestTarget target, int group)
@@ -46,7 +46,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         };
         ClusterRequest request = new() { Group = group, AddPeer = grow };
         if (await ExecuteAsync(context, fields, target, request) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: response.PeerId, Role: RoleOf(response)));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: response.PeerId, Role: RoleOf(response)));
     }
 
     private async Task RemoveAsync(HttpContext context, RequestTarget target, string[] parameters)
@@ -60,7 +60,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         }
         ClusterRequest request = new() { Group = group, RemovePeer = new RemovePeer { PeerId = peer } };
         if (await ExecuteAsync(context, fields, target, request) is not null)
-            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Peer: peer, Removed: true));
     }
 
     private async Task TransferAsync(HttpContext context, RequestTarget target, int group)
@@ -69,7 +69,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         TransferLeadership transfer = new() { ToPeerId = fields.PositiveNumber("to") };
         ClusterRequest request = new() { Group = group, TransferLeadership = transfer };
         if (await ExecuteAsync(context, fields, target, request) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Leader: response.Group.LeaderPeerId, Term: response.Group.Term));
     }
 
     private async Task EndHoldBackAsync(HttpContext context, RequestTarget target, int group)
@@ -83,7 +83,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
         fields.RequireGroup(group, "the path");
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { EndHoldBack = new EndHoldBack() }, fields) is null)
             return;
-        await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Group: group, Grants: true));
     }
 
     /// <summary>
@@ -102,7 +102,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
                 return;
             level = Math.Min(level, response.Group.FeatureLevel);
         }
-        await Replies.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.GroupResultJson, new(Level: level));
     }
 
     /// <summary>Validates and executes an administration request.</summary>
@@ -131,7 +131,7 @@ internal sealed class GroupResource(CheckedGateway gateway, HttpInterfaceOptions
     private void SetPosition(HttpContext context, int group)
     {
         if (group < gateway.Groups)
-            Replies.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
+            HttpResponses.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
     }
 
     private static GroupJson ToJson(GroupDescription group) => new(

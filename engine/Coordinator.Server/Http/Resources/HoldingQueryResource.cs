@@ -36,7 +36,7 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
         }
         Query query = new() { GetLock = new GetLock { Kind = kind, Name = name } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingJson, HoldingJson.Of(gateway.SessionsOf(response.Position), response.Locks[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -52,7 +52,7 @@ internal sealed class HoldingQueryResource(CheckedGateway gateway, HoldingKind k
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListLocks = list }, fields) is { } response)
         {
             IEnumerable<HoldingJson> items = response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info));
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingPageJson, new(
                 Locks: kind == HoldingKind.Lock ? items : null, Semaphores: kind == HoldingKind.Semaphore ? items : null,
                 Elections: kind == HoldingKind.Election ? items : null, Leases: kind == HoldingKind.Lease ? items : null, response.More));
         }

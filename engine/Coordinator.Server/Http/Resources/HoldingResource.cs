@@ -129,7 +129,7 @@ internal sealed class HoldingResource(
             // command succeeded without granting anything, so report that the lock was not acquired (safety rule 16).
             await Problems.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));
     }
 
     private static HoldingResultJson ToJson(string name, SessionIdFormat sessions, Command command, CommandResult result) => command.OperationCase switch

@@ -40,7 +40,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             await WriteDoneAsync(context, name, JobChange.Remove);
     }
 
-    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => Replies.WriteAsync(
+    private static Task WriteDoneAsync(HttpContext context, string name, JobChange change) => HttpResponses.WriteAsync(
         context, ResponseJson.Default.JobResultJson, change switch
         {
             JobChange.Pause => new(name, Paused: true),
@@ -54,7 +54,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
         RequestFields fields = QueryString.Read(target.Query);
         Query query = new() { ListJobs = new ListJobs { Name = name, Runs = RunsOf(fields, byDefault: int.MaxValue) } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(response.Jobs[0]));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.JobJson, JobJson.Of(response.Jobs[0]));
     }
 
     private async Task ListAsync(HttpContext context, RequestTarget target)
@@ -69,7 +69,7 @@ internal sealed class JobResource(CheckedGateway gateway, HttpInterfaceOptions o
             Runs = RunsOf(fields, byDefault: 1),
         };
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListJobs = list }, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.JobPageJson, new(response.Jobs.Select(JobJson.Of), response.More));
     }
 
     /// <summary>Reads the "runs" field, which is the number of past runs to return for each job.</summary>

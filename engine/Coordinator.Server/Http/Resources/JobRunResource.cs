@@ -22,7 +22,7 @@ internal sealed class JobRunResource(CheckedGateway gateway, HttpInterfaceOption
             fill(command, name, fields);
             if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
                 return;
-            await Replies.WriteAsync(context, ResponseJson.Default.JobResultJson, command switch
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.JobResultJson, command switch
             {
                 { PutJob: not null } => new(name, ScheduleVersion: result.Token),
                 { AcquireLock: not null } => new(name, gateway.SessionsOf(fields).Format(command.SessionId), result.Token, result.Floor),

@@ -31,7 +31,7 @@ internal sealed class LeaseResource(CheckedGateway gateway, HttpInterfaceOptions
             acquire.TraceId = TraceParent.TraceIdOf(context.Request);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingResultJson, result.Outcome == Outcome.Released
                 ? new(name, LeaseId: JsonFormat.Id(result.Token), Released: true)
                 : new(name, LeaseId: JsonFormat.Id(result.Token), Token: result.Token, ExpiresInSeconds: JsonFormat.Seconds(result.TtlUs)));
         }

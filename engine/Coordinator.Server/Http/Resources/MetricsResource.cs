@@ -11,6 +11,6 @@ internal static class MetricsResource
     private static Task ReadAsync(HttpContext context)
     {
         context.Response.ContentType = PrometheusText.ContentType;
-        return Replies.WriteBodyAsync(context, Encoding.UTF8.GetBytes(MetricsReader.ReadProcess()));
+        return HttpResponses.WriteBodyAsync(context, Encoding.UTF8.GetBytes(MetricsReader.ReadProcess()));
     }
 }

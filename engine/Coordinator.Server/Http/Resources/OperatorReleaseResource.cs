@@ -33,7 +33,7 @@ internal sealed class OperatorReleaseResource(
         fill(command, name, token, fields.Text("reason", ResourceName.LabelProblem, ErrorCode.InvalidRequest));
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, command.ForceRelease is not null
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingResultJson, command.ForceRelease is not null
                 ? new(name, Released: true)
                 : new(name, Requested: true));
         }

@@ -44,7 +44,7 @@ internal sealed class PastHoldingResource(CheckedGateway gateway)
             fields.Reject(ErrorCode.InvalidRequest, "Specify either \"at\", or \"from\" and \"to\", but not both.");
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { ListPastHoldings = list }, fields) is { } response)
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.PastHoldingPageJson, new(
                 response.PastHoldings.Select(holding => ToJson(gateway.SessionsOf(response.Position), holding)), response.More));
         }
     }

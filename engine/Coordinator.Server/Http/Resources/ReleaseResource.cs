@@ -133,7 +133,7 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
             await Problems.WriteAsync(context, e.Code, e.Message);
             return;
         }
-        await Replies.WriteAsync(context, type, response);
+        await HttpResponses.WriteAsync(context, type, response);
     }
 
     private static ReleaseJson ToJson(StoredRelease release, IReadOnlyList<string>? kept = null) => new(

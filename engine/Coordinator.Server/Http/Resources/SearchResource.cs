@@ -88,7 +88,7 @@ internal sealed class SearchResource(CheckedGateway gateway)
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
             QueryAnswer response = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
             if (responses.Count == 0 && only is not null)
-                Replies.SetPositionHeaders(context, response.Position);
+                HttpResponses.SetPositionHeaders(context, response.Position);
             if (response.Error != ErrorCode.Ok)
             {
                 await Problems.WriteAsync(context, response.Error, response.Message, response.LeaderHint);
@@ -102,7 +102,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
         }
         while (next is not null && left > 0 && Stopwatch.GetElapsedTime(began) < WaitTimeout);
 
-        await Replies.WriteAsync(context, ResponseJson.Default.SearchPageJson, toJson(responses) with { More = next is not null, Next = next?.ToString() });
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.SearchPageJson,
+            toJson(responses) with { More = next is not null, Next = next?.ToString() });
     }
 }
 

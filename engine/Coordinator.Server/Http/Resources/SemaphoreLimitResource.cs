@@ -17,6 +17,6 @@ internal sealed class SemaphoreLimitResource(CheckedGateway gateway, HttpInterfa
         int limit = (int)fields.PositiveNumber("limit", Limits.PermitsMax);
         command.SetSemaphoreLimit = new SetSemaphoreLimit { Name = name, Limit = limit };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not null)
-            await Replies.WriteAsync(context, ResponseJson.Default.HoldingResultJson, new(name, Limit: limit));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingResultJson, new(name, Limit: limit));
     }
 }

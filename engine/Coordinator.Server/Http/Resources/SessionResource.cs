@@ -47,7 +47,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         };
         if (await HttpCommands.ExecuteAsync(context, target, gateway, new Command { CreateSession = create }, fields) is { Result: var result })
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(result.SessionId), JsonFormat.Seconds(result.TtlUs)));
         }
     }
@@ -58,7 +58,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         Command command = new() { SessionId = session.Id, EndSession = new EndSession() };
         if (await HttpCommands.ExecuteAsync(context, gateway, command, fields) is not null)
-            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(gateway.SessionsOf(fields).Format(session.Id), Ended: true));
     }
 
     private async Task KeepAliveAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
@@ -69,14 +69,14 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
         // Keep-alives are batched, and their responses carry no log position. Report the group's current position
         // instead, which is at least as recent as the keep-alive.
-        Replies.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
+        HttpResponses.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (response.Error != ErrorCode.Ok)
         {
             await Problems.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
         }
         else
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs)));
         }
     }
@@ -88,7 +88,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
         if (await HttpQueries.ExecuteAsync(context, gateway, query, fields) is { } response)
         {
-            await Replies.WriteAsync(
+            await HttpResponses.WriteAsync(
                 context, ResponseJson.Default.SessionJson, SessionJson.WithHoldings(gateway.SessionsOf(response.Position), response.Sessions[0]));
         }
     }
@@ -126,7 +126,7 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         }
         while (response.More && text.Length > 0 && found.Count < limit && Stopwatch.GetElapsedTime(began) < SearchResource.WaitTimeout);
         SessionIdFormat sessions = gateway.SessionsOf(response.Position);
-        await Replies.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionPageJson, new(
             found.Select(session => SessionJson.Of(sessions, session)), response.More,
             Next: response.More && text.Length > 0 ? sessions.Format(list.AfterSessionId) : null));
     }

@@ -28,11 +28,11 @@ internal sealed class SnapshotResource(CheckedGateway gateway, SnapshotSender st
         if (saved.State is not { } state)
         {
             if (group < gateway.Groups)
-                Replies.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
+                HttpResponses.SetPositionHeaders(context, gateway.Gateways[group].GetStatus());
             await Problems.WriteAsync(context, saved.Error, saved.Message);
             return;
         }
-        Replies.SetPositionHeaders(context, new Position
+        HttpResponses.SetPositionHeaders(context, new Position
         {
             Group = state.Group,
             Term = state.Term.Value,

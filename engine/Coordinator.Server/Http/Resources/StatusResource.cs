@@ -27,11 +27,11 @@ internal sealed class StatusResource(CheckedGateway gateway)
     private bool IsReady => gateway.Gateways.All(group => group.IsReady);
 
     private Task StatusAsync(HttpContext context) =>
-        Replies.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
+        HttpResponses.WriteAsync(context, ResponseJson.Default.StatusJson, StatusJson.Of(GetStatus(context), IsReady, SiloWarnings.Of(context)));
 
     /// <summary>Handles the liveness check, which only shows that the process responds.</summary>
     public static Task LiveAsync(HttpContext context) =>
-        Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
+        HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
 
     /// <summary>
     /// Handles the startup check. It behaves like the readiness check until the silo is first ready, and always
@@ -40,7 +40,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
     private Task StartedAsync(HttpContext context)
     {
         _hasBeenReady = _hasBeenReady || (IsReady && gateway.Gateways.All(group => group.HasTakenPart()));
-        return _hasBeenReady ? Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("started")) : ReadyAsync(context);
+        return _hasBeenReady ? HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("started")) : ReadyAsync(context);
     }
 
     private Task ReadyAsync(HttpContext context)
@@ -53,7 +53,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
                 StatusCodes.Status503ServiceUnavailable);
         }
         return IsReady
-            ? Replies.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
+            ? HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
             : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
     }
 
@@ -73,7 +73,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
     {
         GroupStatus[] groups = [.. gateway.Gateways.Select(group => group.GetStatus())];
         if (groups is [var only])
-            Replies.SetPositionHeaders(context, only);
+            HttpResponses.SetPositionHeaders(context, only);
         return groups;
     }
 }

@@ -22,7 +22,7 @@ internal sealed class TransactionResource(CheckedGateway gateway)
         Command command = HttpCommands.NewCommand(fields, sessionRequired: false, gateway.Groups);
         command.Transaction = TransactionJson.Read(fields);
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { } response)
-            await Replies.WriteAsync(context, ResponseJson.Default.TransactionResultJson, ToJson(command.Transaction, response));
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.TransactionResultJson, ToJson(command.Transaction, response));
     }
 
     private TransactionResultJson ToJson(Transaction transaction, CommandAnswer response)

@@ -32,7 +32,7 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
             fields.Reject(ErrorCode.InvalidRequest, WhichRequest);
         if (await HttpQueries.ExecuteAsync(context, gateway, new Query { GetWait = wait }, fields) is { } response)
         {
-            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id),
                 WaitsFor: response.Locks.Select(info => HoldingJson.Of(gateway.SessionsOf(response.Position), info, withKind: true))));
         }
@@ -54,7 +54,7 @@ internal sealed class WaitResource(CheckedGateway gateway, HttpInterfaceOptions 
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is { Result: var result })
         {
             bool isGranted = result.Outcome == Outcome.Granted;
-            await Replies.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
                 gateway.SessionsOf(fields).Format(session.Id), Cancelled: result.Outcome == Outcome.Cancelled,
                 Token: isGranted ? result.Token : null, Floor: isGranted ? result.Floor : null));
         }

@@ -13,7 +13,7 @@ namespace Coordinator.Server.Http;
 /// Writes HTTP responses. Each response has one JSON object as its body, and headers that identify the Raft group and
 /// the log position of the data.
 /// </summary>
-internal static class Replies
+internal static class HttpResponses
 {
     /// <summary>
     /// The header that carries a Raft log index. In a response, it is the index of the state that was read or written.

@@ -73,7 +73,7 @@ internal static class Problems
             context.Response.Headers.WWWAuthenticate = "Bearer";
         if (status == StatusCodes.Status503ServiceUnavailable || QuotaRules.IsWorthWaiting(quota))
             context.Response.Headers.RetryAfter = "1";
-        return Replies.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
+        return HttpResponses.WriteAsync(context, ResponseJson.Default.ProblemJson, problem, status, "application/problem+json");
     }
 
     /// <summary>

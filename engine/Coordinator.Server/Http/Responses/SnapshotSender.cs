@@ -15,7 +15,7 @@ internal sealed class SnapshotSender(HttpInterfaceOptions options, TimeProvider 
     public async Task SendAsync(HttpContext context, SavedState state)
     {
         HttpResponse response = context.Response;
-        Replies.SetSecurityHeaders(response.Headers);
+        HttpResponses.SetSecurityHeaders(response.Headers);
         response.ContentType = "application/octet-stream";
         response.ContentLength = SnapshotFile.LengthOf(state);
         if (HttpMethods.IsHead(context.Request.Method))
