@@ -8,8 +8,9 @@ namespace Coordinator.Client;
 /// A client for the locks, semaphores, leases, elections, configuration and jobs of a Coordinator cluster.
 /// </summary>
 /// <remarks>
-/// <para>Create one client per process and share it. The client is thread-safe. It uses one connection and one session
-/// for each group that it accesses. It opens the session on first use and keeps it alive automatically.</para>
+/// <para>Create one client per process and share it. The client is thread-safe. For each Raft group that it accesses,
+/// the client uses one connection and one session. The session is opened on first use and is kept alive
+/// automatically.</para>
 /// <para>The members are virtual and the parameterless constructors are protected, so that tests can substitute
 /// mocks.</para>
 /// </remarks>
@@ -84,7 +85,8 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     public virtual CoordinatorSemaphores Semaphores { get; }
 
     /// <summary>
-    /// Gets the operations for leases, which are held for a time to live and do not depend on a session.
+    /// Gets the operations for leases. A lease lasts until its time to live (TTL) expires and does not depend on a
+    /// session.
     /// </summary>
     public virtual CoordinatorLeases Leases { get; }
 
@@ -102,7 +104,9 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// </summary>
     public virtual CoordinatorJobs Jobs { get; }
 
-    /// <summary>Gets the operations for inspecting and changing the peers of the cluster's groups.</summary>
+    /// <summary>
+    /// Gets the operations for inspecting and changing the members (peers) of the cluster's Raft groups.
+    /// </summary>
     public virtual CoordinatorCluster Cluster { get; }
 
     /// <summary>The simulated environment of a test, or <see langword="null"/> in production.</summary>
@@ -119,12 +123,14 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// <remarks>After a session is lost, the next request that needs a session opens a new one.</remarks>
     public virtual long? SessionId => _groups?.SessionIdOf(Scope.OnlyGroup);
 
-    /// <summary>Gets the ID of the session that new requests for the specified resource or key use.</summary>
+    /// <summary>
+    /// Gets the ID of the session that the client uses for new requests to the specified resource or key.
+    /// </summary>
     /// <remarks>
-    /// Session IDs are unique only within a group. Compare the result only with IDs that were read for names in the
-    /// same namespace.
+    /// Session IDs are unique only within a Raft group. Compare the result only with session IDs that belong to
+    /// resources or keys in the same namespace.
     /// </remarks>
-    /// <param name="name">A resource name or key, which determines the group.</param>
+    /// <param name="name">A resource name or key, which determines the Raft group.</param>
     /// <returns>The session ID, or <see langword="null"/> if no session is open in that group.</returns>
     /// <exception cref="ArgumentException"><paramref name="name"/> is not a valid name.</exception>
     public virtual long? SessionIdOf(string name)
@@ -134,7 +140,8 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Closes the client's sessions and connections, which releases all of its locks and the leases that it renews.
+    /// Closes the client's sessions and connections. This releases all locks that the client holds and all leases that
+    /// the client renews.
     /// </summary>
     /// <remarks>
     /// If the cluster is unreachable, the method completes within 2 seconds and the session expires after its TTL.

@@ -26,30 +26,30 @@ public sealed class CoordinatorClientOptions
     public TimeSpan SessionTtl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Gets or sets the timeout for a read or write. It is also the maximum time that an acquire request continues
+    /// Gets or sets the timeout for a read or write. This timeout also limits how long an acquire request keeps trying
     /// while the cluster is unreachable.
     /// </summary>
     /// <value>A positive time of at most one day. The default is 10 seconds.</value>
     /// <remarks>
-    /// Time spent waiting for a lock has its own limit and does not count toward this timeout. When that wait ends, or
-    /// if the request does not wait at all, the client allows the cluster one fifth of this timeout to respond, but at
-    /// least 2 seconds.
+    /// The wait for a lock has its own limit and does not count toward this timeout. After that wait ends, the cluster
+    /// has one fifth of this timeout to respond, with a minimum of 2 seconds. The same response time applies to an
+    /// acquire request that does not wait.
     /// </remarks>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Gets or sets a safety margin, as a fraction of <see cref="SessionTtl"/>. The client considers its session lost
-    /// this much earlier than the cluster expires it.
+    /// Gets or sets a safety margin, as a fraction of <see cref="SessionTtl"/>. The client subtracts the margin from
+    /// the TTL, so that it treats a session as lost before the cluster expires the session.
     /// </summary>
     /// <value>At least 0 and less than 0.5. The default is 0.01.</value>
     /// <remarks>
-    /// The margin allows for clocks that run at different speeds. <see cref="DriftMargin"/> is added to it.
+    /// The margin allows for clocks that run at different speeds. <see cref="DriftMargin"/> is added to this margin.
     /// </remarks>
     public double DriftMarginRatio { get; set; } = 0.01;
 
     /// <summary>
-    /// Gets or sets a fixed safety margin. The client considers its session lost this much earlier than the cluster
-    /// expires it.
+    /// Gets or sets a fixed safety margin. The client subtracts the margin from the session TTL, so that it treats a
+    /// session as lost before the cluster expires the session.
     /// </summary>
     /// <value>From zero to a quarter of <see cref="SessionTtl"/>. The default is 20 milliseconds.</value>
     /// <remarks>This time is added to the margin from <see cref="DriftMarginRatio"/>.</remarks>
@@ -70,12 +70,12 @@ public sealed class CoordinatorClientOptions
     public string? Labels { get; set; }
 
     /// <summary>
-    /// Gets or sets the maximum number of requests that the client can have in progress for one group.
+    /// Gets or sets the maximum number of requests that the client can have in progress for one Raft group.
     /// </summary>
     /// <value>From 1 to 1,024. The default is 1,024.</value>
     /// <remarks>
-    /// The same limit applies separately to acquire requests that wait at the server. Additional acquire requests wait
-    /// in the client, but they still succeed if their lock is free.
+    /// Acquire requests that wait at the server are counted separately, with the same limit. Acquire requests beyond
+    /// that limit wait in the client. Such a request still succeeds if the requested lock is free.
     /// </remarks>
     public int OpenRequestsMax { get; set; } = 1024;
 
@@ -129,12 +129,13 @@ public sealed class CoordinatorClientOptions
     public string? Token { get; set; }
 
     /// <summary>
-    /// Gets or sets a function that supplies the access token before each connection. Use it instead of
-    /// <see cref="Token"/> for tokens that are renewed.
+    /// Gets or sets a function that supplies the access token before each connection. Use this option instead of
+    /// <see cref="Token"/> if your tokens are renewed.
     /// </summary>
     /// <remarks>
-    /// When a token expires, the client replaces the connection and the session continues. If the function takes longer
-    /// than one connection attempt, the next attempt uses its result. The call is canceled when the client is disposed.
+    /// When a token expires, the client replaces the connection and the session continues. If a connection attempt
+    /// times out before the function returns, the next attempt uses the function's result. A running call to the
+    /// function is canceled when the client is disposed.
     /// </remarks>
     public Func<CancellationToken, Task<string>>? TokenProvider { get; set; }
 
@@ -161,8 +162,8 @@ public sealed class CoordinatorClientOptions
     internal bool IsOverGrains { get; set; }
 
     /// <summary>
-    /// The simulated environment in which a test runs the client, or <see langword="null"/> in production. It is set
-    /// together with <see cref="TimeProvider"/>.
+    /// The simulated environment in which a test runs the client, or <see langword="null"/> in production. A test that
+    /// sets this property also sets <see cref="TimeProvider"/>.
     /// </summary>
     internal IClientPlatform? Platform { get; set; }
 
@@ -170,7 +171,8 @@ public sealed class CoordinatorClientOptions
     internal Action<Thread>? StartThread { get; set; }
 
     /// <summary>
-    /// Whether the client represents a single explicit session. See <see cref="CoordinatorSession"/>.
+    /// Whether this client serves only one session, which the user created explicitly. See
+    /// <see cref="CoordinatorSession"/>.
     /// </summary>
     internal bool IsSingleSession { get; init; }
 
@@ -231,7 +233,8 @@ public sealed class CoordinatorClientOptions
     {
         TimeSpan sessionTtl = ttl ?? SessionTtl;
         CoordinatorClientOptions options = Copy([.. Endpoints], sessionTtl, metadata ?? ClientName, isSingleSession: true);
-        // The drift margin was chosen for the client's session TTL and can be too large for the TTL of the new session.
+        // The drift margin was chosen for the client's default session TTL. The margin can be too large if the new
+        // session has a shorter TTL.
         if (options.DriftMargin > sessionTtl / 4)
             options.DriftMargin = sessionTtl / 4;
         return options.Validated();

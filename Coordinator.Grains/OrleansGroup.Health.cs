@@ -6,7 +6,8 @@ using Coordinator.Raft;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Reports the group's durability and database health. Every silo can do so, because it can reach every database.
+/// Reports the group's durability and database health. Any silo can report both, because every silo can reach every
+/// database.
 /// </summary>
 internal sealed partial class OrleansGroup
 {
@@ -15,7 +16,7 @@ internal sealed partial class OrleansGroup
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
 
     /// <summary>
-    /// Returns the group's durability, or <see langword="null"/> if no reporting peer knows the members.
+    /// Returns the group's durability, or <see langword="null"/> if no peer has reported the group's member list.
     /// </summary>
     public Durability? GetDurability()
     {
@@ -31,9 +32,10 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Returns whether the silo is still waiting for the group's peers to run after startup. The wait is normally
-    /// short, because the peers of a stopped silo soon move to other silos. It has a time limit, because the silo can
-    /// serve requests even if one peer cannot start, for example because that peer's database is unavailable.
+    /// Returns whether the silo is still waiting after startup for all of the group's peers to run. The wait is
+    /// normally short, because the peers of a stopped silo soon move to other silos. The wait has a time limit, because
+    /// the silo can serve requests even if one peer cannot start. For example, that peer's database might be
+    /// unavailable.
     /// </summary>
     public bool AwaitsPeers(GroupView view) => !view.AllCaughtUp && _silo.Time.GetElapsedTime(_startedAt) < PeersTimeout;
 

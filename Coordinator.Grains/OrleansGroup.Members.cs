@@ -19,8 +19,8 @@ internal sealed partial class OrleansGroup : IPeerHost
     private readonly ConcurrentDictionary<PeerId, (long At, bool IsGone)> _gone = [];
 
     /// <summary>
-    /// The peers that are known to have left the group. They are cached because no silo reports which peers have left
-    /// while a new leader is being elected.
+    /// A cache of the peers that are known to have left the group. The cache is needed because no silo reports this
+    /// information during a leader election.
     /// </summary>
     private readonly ConcurrentDictionary<PeerId, bool> _left = [];
 
@@ -156,8 +156,8 @@ internal sealed partial class OrleansGroup : IPeerHost
         {
             if (FindHosted(left) is not { } hosted)
                 Forget(left);
-            // Deactivate the grain only if its peer is not running. A running peer is stopped by the
-            // MembershipReconciler after its rows have been deleted.
+            // Deactivate the grain only if its peer is not running. The `MembershipReconciler` stops a running peer
+            // after the peer's database rows have been deleted.
             else if (hosted.Loop is null)
                 _ = Task.Run(() => hosted.LeaveAsync(PeerLoop.HasLeft));
         }

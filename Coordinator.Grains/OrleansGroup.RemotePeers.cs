@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 internal sealed partial class OrleansGroup
 {
     /// <summary>
-    /// How long idle followers keep their leader although no silo reports that leader. A new leader is reported within
-    /// one or two polling intervals.
+    /// How long idle followers wait before they forget a leader that is missing from the status reports of all silos. A
+    /// new leader appears in the reports within one or two polling intervals.
     /// </summary>
     private static readonly TimeSpan MaxUnheard = TimeSpan.FromSeconds(1);
 
@@ -70,8 +70,9 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Handles a peer that no silo reports any longer. If it was the leader, its local followers start an election. If
-    /// that leader is in fact alive, the election fails and the followers resume following it.
+    /// Handles a peer that has disappeared from the status reports of all silos. If the peer was the leader, the
+    /// followers on this silo start an election. If that leader is in fact alive, the election fails and the followers
+    /// resume following it.
     /// </summary>
     private void Lost(PeerId peer)
     {
@@ -91,13 +92,13 @@ internal sealed partial class OrleansGroup
     }
 
     /// <summary>
-    /// Makes idle (quiesced) local followers forget a leader that no silo reports (safety rule 24). Call this method
-    /// periodically, and not concurrently.
+    /// Makes the idle (quiesced) followers on this silo forget their leader if it is missing from the status reports of
+    /// all silos (safety rule 24). Call this method periodically, and not concurrently.
     /// </summary>
     /// <remarks>
-    /// Idle followers expect no heartbeats, and the Orleans host has no connection that closes when the leader's silo
-    /// fails, so they would not notice the failure otherwise. If the leader is in fact alive, their election fails and
-    /// they resume following it.
+    /// Without this check, idle followers would not notice that the leader's silo has failed. They expect no
+    /// heartbeats, and the Orleans host has no connection that closes on such a failure. If the leader is in fact
+    /// alive, the resulting election fails and the followers resume following the leader.
     /// </remarks>
     public void LookForLeader()
     {

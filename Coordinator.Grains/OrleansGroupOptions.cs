@@ -68,8 +68,8 @@ public sealed record OrleansGroupOptions
 
     /// <summary>
     /// Gets a value indicating whether the peer databases are accepted as they are, regardless of any evidence of a
-    /// rollback. Set it on all silos for a single start, so that you can save a snapshot of the data that the databases
-    /// still contain.
+    /// rollback. Set this option on all silos for one startup only, so that you can save a snapshot of the data that
+    /// remains in the databases.
     /// </summary>
     public bool TrustStorage { get; init; }
 
@@ -80,9 +80,10 @@ public sealed record OrleansGroupOptions
     /// Gets the snapshots to restore into empty databases, or <see langword="null"/> to create an empty cluster.
     /// </summary>
     /// <remarks>
-    /// Set this option only for the first start, either on all silos or on one silo that starts before the others. A
-    /// silo does not start its groups if its databases contain a cluster that was not restored from these snapshots. It
-    /// also does not start them if an earlier start already restored the cluster and no other silo is running it.
+    /// Set this option only for the first startup, either on all silos or on one silo that starts before the others.
+    /// With this option set, a silo does not start its groups in two cases. In the first, its databases contain a
+    /// cluster that was not restored from these snapshots. In the second, the cluster was already restored during an
+    /// earlier startup and no other silo is running the cluster.
     /// </remarks>
     public ClusterRestore? Restore { get; init; }
 

@@ -61,8 +61,9 @@ public sealed class OrleansGroups : IAsyncDisposable
         _log = logs.CreateLogger<OrleansGroups>();
         Locations = locations;
         _databases = new PeerDatabases(options, Locations, Time, logs, _log);
-        // If all peers share one database, a table of durability markers in it would be rolled back together with the
-        // peers, so marker files are used instead. Automatic recovery from data loss uses both the table and the files.
+        // Use durability marker files instead of a table if all peers share one database. A marker table in that
+        // database would be rolled back together with the peers. Automatic recovery from data loss uses both the table
+        // and the files.
         _durabilityMarkers = !Locations.IsShared ? new DurabilityMarkerTable(options.ConnectionString, Time, _log)
             : options.RenewsStorage ? new DurabilityMarkerTable(
                 new PeerDatabaseOptions { ConnectionString = options.ConnectionString, DataSource = options.DataSource }, isOnSameServer: true, Time, _log)
@@ -115,8 +116,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal PeerStorageLocations Locations { get; }
 
     /// <summary>
-    /// The durability marker options. Peers move between silos, so the markers are stored where every silo can reach
-    /// them if possible.
+    /// The durability marker options. If possible, the markers are stored in a location that every silo can reach,
+    /// because peers move between silos.
     /// </summary>
     internal WitnessOptions DurabilityMarker { get; }
 
@@ -216,8 +217,8 @@ public sealed class OrleansGroups : IAsyncDisposable
     internal void Send(Envelope envelope) => _sender.Send(envelope);
 
     /// <summary>
-    /// Returns the database at the location, or <see langword="null"/> if it does not belong to this cluster or has not
-    /// been reached yet.
+    /// Returns the database at the location, or <see langword="null"/> if the database does not belong to this cluster
+    /// or this silo has not connected to it yet.
     /// </summary>
     internal PeerDatabase? DatabaseAt(string location) => _bootstrap.IsSettled(location) ? _databases.Find(location) : null;
 
@@ -229,7 +230,8 @@ public sealed class OrleansGroups : IAsyncDisposable
 
     /// <summary>
     /// Adds this silo's feature level, encryption key ID, unreachable databases and temporarily blocked peers to its
-    /// status report. Other silos need this information before they place a peer here or trust what this silo stores.
+    /// status report. Other silos need this information before they place a peer on this silo or trust the data that
+    /// this silo writes.
     /// </summary>
     internal void AddLimits(SiloFacts facts)
     {
@@ -341,8 +343,9 @@ public sealed class OrleansGroups : IAsyncDisposable
                 }
                 catch (Exception e) when (e is InvalidOperationException or PostgresException { SqlState: PostgresErrorCodes.UniqueViolation })
                 {
-                    // The conflict is expected only if another silo has just added the database to the cluster.
-                    // Otherwise rethrow, because every retry would fail in the same way.
+                    // This conflict is expected only if another silo has just added the database to the cluster. If
+                    // the database still does not belong to the cluster, rethrow, because every retry would fail in the
+                    // same way.
                     if (await _bootstrap.JoiningAsync(location, database, cancellationToken) is not null)
                         throw;
                 }

@@ -7,7 +7,8 @@ namespace Coordinator.Grains;
 internal static partial class OrleansLog
 {
     /// <summary>
-    /// Creates the logger of a class. Categories keep the namespace of earlier releases, because users filter on them.
+    /// Creates the logger for a class. The log category keeps the namespace that earlier versions used, because users
+    /// filter logs by category.
     /// </summary>
     public static ILogger For<T>(IServiceProvider services) =>
         services.GetRequiredService<ILoggerFactory>().CreateLogger($"Coordinator.Grains.Orleans.{typeof(T).Name}");

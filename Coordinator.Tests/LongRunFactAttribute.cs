@@ -1,8 +1,8 @@
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Marks a test that takes minutes. The test is skipped unless a given environment variable is set, which the script
-/// that runs the test does.
+/// Marks a test that takes minutes. The test is skipped unless a given environment variable is set. The script that
+/// runs the test sets that variable.
 /// </summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class LongRunFactAttribute : FactAttribute

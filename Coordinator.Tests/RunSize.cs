@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Reads the size of a test run from an environment variable, which the scripts set to run a longer version of the
+/// Reads the size of a test run from an environment variable. Scripts set the variable to run a longer version of the
 /// test.
 /// </summary>
 internal static class RunSize

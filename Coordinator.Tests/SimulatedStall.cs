@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// Measures the longest time for which this process was paused since this object was created, based on how late a
-/// sleeping thread wakes. Tests use it to tolerate delays that were caused only by such a pause.
+/// Measures the longest pause of this process since this object was created. A pause is detected when a sleeping thread
+/// wakes late. Tests use the result to tolerate delays that were caused only by such a pause.
 /// </summary>
 internal sealed class SimulatedStall : IDisposable
 {

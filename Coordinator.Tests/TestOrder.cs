@@ -6,9 +6,9 @@ namespace Coordinator.Tests;
 
 /// <summary>Orders test collections so that all processors stay busy until the end of the run.</summary>
 /// <remarks>
-/// Collections with many classes start first, because their tests run sequentially and would otherwise finish alone.
-/// The classes of each folder are then spread evenly, so that waiting tests run alongside CPU-bound tests. Folders with
-/// only short tests run last.
+/// Collections with many classes start first, because their tests run sequentially and would otherwise still be running
+/// after all other tests have finished. The classes of each folder are then spread evenly across the run, so that tests
+/// that mostly wait run alongside CPU-bound tests. Folders with only short tests run last.
 /// </remarks>
 public sealed class TestOrder : ITestCollectionOrderer
 {

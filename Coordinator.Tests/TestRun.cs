@@ -4,8 +4,8 @@ using Coordinator.Tests.Architecture;
 namespace Coordinator.Tests;
 
 /// <summary>
-/// The temporary directories of this test run. <c>cleanup.sh</c> outlives the test process and removes them, together
-/// with every server that runs in them, even if the run is interrupted or killed.
+/// The temporary directories of this test run. The <c>cleanup.sh</c> script outlives the test process. It removes the
+/// directories and stops every server that uses them, even if the test run is interrupted or killed.
 /// </summary>
 internal static class TestRun
 {

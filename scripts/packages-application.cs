@@ -1,5 +1,5 @@
-// The test of the README's application that scripts/packages compiles and runs. It does not compile if a package has a
-// public Program class.
+// Tests the sample application from the README. The scripts/packages script compiles and runs this test. Compilation
+// fails if a package has a public Program class.
 using Microsoft.AspNetCore.Mvc.Testing;
 
 internal static class ApplicationTest

@@ -164,8 +164,8 @@ async Task ReportAsync()
         for (int job = 0; job < Jobs; job++, times++)
         {
             Run[] starts = [.. byDue[(job, minute.AddSeconds(job))]];
-            // Expect one start. If the job requests recovery, expect one more for each start whose node was killed or
-            // paused during the run.
+            // Expect one start per scheduled run. If the job requests recovery, expect an additional start each time a
+            // node was killed or paused while it ran the job.
             int wanted = 1 + (job % 2 == 0 ? starts.Count(IsLost) : 0);
             never += starts.Length == 0 ? 1 : 0;
             once += starts.Length == 1 ? 1 : 0;

@@ -84,12 +84,11 @@ public class CoordinatorCluster
     /// An idempotency key, or <see langword="null"/> to generate one. Requests with the same nonce add only one peer.
     /// </param>
     /// <param name="silo">
-    /// The server that hosts the peer in a cluster of several servers, or <see langword="null"/> to use the server of
-    /// the replaced peer.
+    /// The server that hosts the new peer, if the cluster has several servers. Pass <see langword="null"/> to use the
+    /// server of the peer that is being replaced.
     /// </param>
     /// <param name="replaces">
-    /// The ID of a voter that the new peer replaces when it has caught up, or <see langword="null"/> to replace no
-    /// peer.
+    /// The ID of the voter to replace after the new peer has caught up, or <see langword="null"/> to replace no peer.
     /// </param>
     /// <param name="group">The group number.</param>
     /// <param name="cancellationToken">A token that cancels the wait. The peer might still be added.</param>

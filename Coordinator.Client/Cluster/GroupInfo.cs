@@ -75,8 +75,8 @@ public sealed record PeerInfo
     public required string State { get; init; }
 
     /// <summary>
-    /// Gets the server that stores the peer. In an Orleans cluster, this is the name of the peer's database, and the
-    /// peer can run on any silo.
+    /// Gets the name of the server that stores the peer. In an Orleans cluster, a peer can run on any silo, so the
+    /// value is the name of the peer's database instead.
     /// </summary>
     public string Silo { get; init; } = "";
 

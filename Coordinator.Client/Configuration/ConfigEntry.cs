@@ -32,9 +32,10 @@ public sealed record ConfigEntry
     /// <summary>Gets the revision that last wrote the key.</summary>
     public long ModifyRevision { get; init; }
 
-    /// <summary>Gets the time of the last write, according to the clock of the leading server.</summary>
+    /// <summary>Gets the time of the last write, according to the leader's clock.</summary>
     /// <value>
-    /// The time, or <see langword="null"/> if the key was written before the cluster recorded modification times.
+    /// The time, or <see langword="null"/> if the key was written before the cluster began to record modification
+    /// times.
     /// </value>
     /// <remarks>Use this value for display only, because the clock can be wrong.</remarks>
     public DateTimeOffset? ModifiedAt { get; init; }

@@ -87,7 +87,7 @@ public class ConfigTransaction
     public virtual async Task<TransactionResult> ExecuteAsync(CancellationToken cancellationToken = default)
     {
         Command command = new() { Transaction = _transaction.Clone() };
-        // The session is not known yet. Validation only needs a session to be present, so a placeholder ID is enough.
+        // The session ID is not known yet. Validation only checks that a session ID is set, so a placeholder is enough.
         Command checkedCommand = new() { Transaction = command.Transaction, SessionId = 1 };
         if (CommandRules.Check(checkedCommand) is { } problem)
             throw new ArgumentException($"{problem.Code}. {problem.Message}");

@@ -73,9 +73,11 @@ public partial class CoordinatorConfiguration
     }
 
     /// <summary>Finds the revision that was current at a given time, according to the servers' clocks.</summary>
-    /// <remarks>Use the revision to read, compare or roll back to the settings of that time.</remarks>
-    /// <param name="at">The time to look up. A time in the future means now.</param>
-    /// <param name="prefix">The prefix of the keys that the revision is needed for, or one of those keys.</param>
+    /// <remarks>Use the revision to read, compare or restore the settings as they were at that time.</remarks>
+    /// <param name="at">The time to look up. A time in the future is treated as the current time.</param>
+    /// <param name="prefix">
+    /// The prefix of the keys that you want to use the revision with. You can also pass a complete key.
+    /// </param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The revision.</returns>
     /// <exception cref="RevisionCompactedException">The revision of that time has been compacted.</exception>
@@ -164,7 +166,8 @@ public partial class CoordinatorConfiguration
     }
 
     /// <summary>
-    /// Reads a key like <see cref="GetAsync"/>, but is exempt from the client's limit on open requests.
+    /// Reads a key in the same way as <see cref="GetAsync"/>, but is exempt from the client's limit on concurrent
+    /// requests.
     /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask))]
     internal async Task ProbeAsync(string key, ReadOptions options, CancellationToken cancellationToken)

@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Maintains a key that signals that this process is running. Use <see cref="CoordinatorConfiguration.KeepAsync"/> to
-/// create one.
+/// Maintains a key whose presence shows that this process is running. Use
+/// <see cref="CoordinatorConfiguration.KeepAsync"/> to create an instance.
 /// </summary>
 /// <remarks>
 /// The key is bound to the client's session and is restored if that session is lost. Dispose this object to delete the
@@ -25,7 +25,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
 
     /// <summary>Initializes the instance and starts maintaining the key.</summary>
     /// <param name="session">
-    /// Returns the ID of the client's session that keys are bound to, or <see langword="null"/> if the client has no
+    /// A function that returns the ID of the client's current session, or <see langword="null"/> if the client has no
     /// session.
     /// </param>
     internal KeptKey(CoordinatorConfiguration configuration, Func<long?> session, TimeProvider time, string key, string value, long revision)
@@ -38,8 +38,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
     public string Key { get; }
 
     /// <summary>
-    /// Gets a task that completes when this object or the client is disposed. The task fails if the key was deleted and
-    /// the cluster rejects the attempt to write it again with a permanent error.
+    /// Gets a task that completes when this object or the client is disposed. The task fails if a permanent error
+    /// prevents this object from restoring the key after a deletion.
     /// </summary>
     public Task Kept { get; }
 
@@ -115,8 +115,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 bool hasBegun = false;
                 await foreach (ConfigUpdate update in _configuration.WatchAsync(Key, new WatchOptions { ReportProgress = true }, ended).ConfigureAwait(false))
                 {
-                    // Also try to restore the key on the first update, because the watch does not report a deletion
-                    // that happened before the watch started.
+                    // The watch does not report deletions that happened before it started. Therefore, also try to
+                    // restore the key on the first update.
                     if (!hasBegun || update.Changes.Any(change => change.Kind == ConfigChangeKind.Deleted))
                         await PutBackAsync(ended).ConfigureAwait(false);
                     hasBegun = true;
@@ -127,7 +127,7 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
             {
                 return;
             }
-            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorRules.NeverExpires(rejected.Code)))
+            catch (Exception e) when (e is TimeoutException || (e is CoordinatorException rejected && !ErrorRules.IsPermanent(rejected.Code)))
             {
                 await Task.Delay(backoff.NextDelay(), _time, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -142,8 +142,8 @@ public sealed class KeptKey : IAsyncDisposable, IDisposable
                 .PutAsync(Key, _value, new PutOptions { BindToSession = true, MustNotExist = true }, ended).ConfigureAwait(false);
             Volatile.Write(ref _revision, put.Revision);
         }
-        // The key already exists, written either by this instance or by another writer. If the key is deleted later,
-        // the watch loop restores it.
+        // This instance or another writer has already written the key. If the key is deleted later, the watch loop
+        // restores it.
         catch (ConditionFailedException)
         {
             await FindOwnAsync(ended).ConfigureAwait(false);

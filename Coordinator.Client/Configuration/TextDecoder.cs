@@ -18,8 +18,8 @@ internal static class TextDecoder
             [0xEF, 0xBB, 0xBF, ..] => (Utf8(), 3),
             [0xFF, 0xFE, ..] => (Utf16(isBigEndian: false), 2),
             [0xFE, 0xFF, ..] => (Utf16(isBigEndian: true), 2),
-            // A settings file starts with an ASCII character and contains no NUL characters. A zero in the first two
-            // bytes therefore indicates UTF-16.
+            // A settings file starts with an ASCII character and contains no NUL characters. Therefore, if one of the
+            // first two bytes is zero, the file is UTF-16.
             [not 0, 0, ..] => (Utf16(isBigEndian: false), 0),
             [0, not 0, ..] => (Utf16(isBigEndian: true), 0),
             _ => (Utf8(), 0),

@@ -26,7 +26,7 @@ public sealed record TransactionResult
     /// response arrived.
     /// </value>
     /// <remarks>
-    /// After a lost response, the cluster retains only the outcome and the revision. Use
+    /// If the response is lost, the cluster can report only which branch ran and the revision. Use
     /// <see cref="ReadOptions.Revision"/> to read the values again.
     /// </remarks>
     public IReadOnlyList<StepResult>? Results { get; init; }

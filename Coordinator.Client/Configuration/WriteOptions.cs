@@ -5,7 +5,7 @@ namespace Coordinator.Client;
 /// <summary>Options that control how a configuration value is written.</summary>
 public sealed record PutOptions
 {
-    /// <summary>Gets the content type of the value, which can be at most 1 KiB long.</summary>
+    /// <summary>Gets the content type of the value. The content type can be at most 1 KiB long.</summary>
     /// <value>
     /// The default is <see langword="null"/>, which uses <c>text/plain; charset=utf-8</c> for text,
     /// <c>application/json</c> for JSON, and no content type for bytes.
@@ -21,7 +21,9 @@ public sealed record PutOptions
     /// </value>
     public long? ExpectedVersion { get; init; }
 
-    /// <summary>Gets the revision at which the key must have been last modified for the write to succeed.</summary>
+    /// <summary>
+    /// Gets the expected revision of the key's last modification. The write succeeds only if this revision matches.
+    /// </summary>
     /// <value>
     /// The expected revision, or 0 if the key must not exist. The default is <see langword="null"/>, which skips the
     /// check.
@@ -68,8 +70,8 @@ public sealed record DeleteOptions
     public long? ExpectedVersion { get; init; }
 
     /// <summary>
-    /// Gets the revision at which the key must have been last modified for the deletion to succeed. The default is
-    /// <see langword="null"/>, which skips the check.
+    /// Gets the expected revision of the key's last modification. The deletion succeeds only if this revision matches.
+    /// The default is <see langword="null"/>, which skips the check.
     /// </summary>
     public long? ExpectedRevision { get; init; }
 

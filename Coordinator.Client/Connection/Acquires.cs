@@ -10,8 +10,8 @@ namespace Coordinator.Client.Connection;
 /// </summary>
 internal static class Acquires
 {
-    // A single grant can expire before it is returned because the process was paused. If several grants in a row
-    // expire, the maximum hold time (MaxHold) is too short.
+    // One granted lock can expire before the caller receives it, because the process might be paused. If several
+    // granted locks expire in a row, the maximum hold time (MaxHold) is too short.
     private const int MaxExpiredGrants = 3;
 
     /// <summary>Acquires the requested lock or other resource.</summary>
@@ -100,7 +100,8 @@ internal static class Acquires
         }
     }
 
-    // Applies the cluster's validation rules. A request that the cluster would reject in any state is a caller error.
+    // Applies the cluster's validation rules on the client. If the cluster would always reject the request, the caller
+    // has made an error.
     private static void Check(AcquireRequest request, TimeSpan wait)
     {
         foreach (string name in request.Names)

@@ -24,8 +24,8 @@ internal sealed class BlockingWebSocket(
     private const byte Masked = 0x80;
 
     /// <summary>
-    /// The duration above which a write counts as slow. A slow write was blocked until the server read earlier data, so
-    /// its completion shows that the server is alive.
+    /// The duration above which a socket write counts as slow. A slow write is assumed to have waited for the server to
+    /// read earlier data. The completion of a slow write therefore shows that the server is alive.
     /// </summary>
     private static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(50);
 
@@ -64,8 +64,8 @@ internal sealed class BlockingWebSocket(
                     int room = (int)Math.Min(bytes, message.Length - length);
                     ReadExactly(message.AsSpan(length, room));
                     length += room;
-                    // Continue with the next fragment only if this one fit into the buffer. Otherwise, the message is
-                    // too long, and nothing more is read from the connection.
+                    // Read the next fragment only if this fragment fit into the buffer. Otherwise, the message is too
+                    // long, and the client stops reading from the connection.
                     if (!isFinal && room == bytes)
                         continue;
                     end = "";
@@ -144,7 +144,8 @@ internal sealed class BlockingWebSocket(
             ReadExactly(header);
             bytes = BinaryPrimitives.ReadInt64BigEndian(header);
         }
-        // No extension was negotiated, and a server must not mask its frames.
+        // The reserved bits must be zero because no WebSocket extension was negotiated. A server also must not mask its
+        // frames.
         if ((first & 0x70) != 0 || (second & Masked) != 0 || bytes < 0)
             throw new WebSocketException("The server sent an invalid WebSocket frame.");
         return ((OpCode)(first & 0x0F), (first & Final) != 0, bytes);

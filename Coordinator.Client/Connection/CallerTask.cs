@@ -54,8 +54,8 @@ internal struct CallerTask<T>
         _method.AwaitUnsafeOnCompleted(ref awaiter, ref stateMachine);
     }
 
-    // This method must run before the state machine, which contains this builder, is copied to the heap. Otherwise, the
-    // copy would complete a different task than the one returned to the caller.
+    // This method must run before the async state machine is copied to the heap, because the state machine contains
+    // this builder. Otherwise, the copy would not complete the task that was returned to the caller.
     private void Detach() => _caller ??= new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
 }
 

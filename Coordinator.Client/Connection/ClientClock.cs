@@ -18,8 +18,8 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
     public TimeProvider Time => time;
 
     /// <summary>
-    /// The simulated environment of a test, or <see langword="null"/> in production. It advances its clock only when
-    /// the client's threads have no pending work.
+    /// The simulated environment of a test, or <see langword="null"/> in production. The simulated clock advances only
+    /// when the client's threads have no pending work.
     /// </summary>
     public IClientPlatform? Platform => platform;
 
@@ -31,8 +31,8 @@ internal sealed class ClientClock(TimeProvider time, IClientPlatform? platform =
 
     public ClientInstant Now()
     {
-        // Read the wall clock first. If the process is paused between the two readings, the pause then shows on the
-        // monotonic clock, which is trusted, instead of looking like a wall clock jump.
+        // Read the wall clock first. A process pause between the two readings then appears as elapsed time on the
+        // trusted monotonic clock. In the opposite order, the pause would look like a wall clock jump.
         TimeSpan wall = time.GetUtcNow() - DateTimeOffset.UnixEpoch;
         if (!_hasBootTime || !TryReadBootTime(out TimeSpan monotonic))
             monotonic = time.GetElapsedTime(0, time.GetTimestamp());

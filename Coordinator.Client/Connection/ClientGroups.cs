@@ -48,9 +48,9 @@ internal sealed class ClientGroups : IAsyncDisposable
     public void KeepTo(int group) => _only = group;
 
     /// <summary>
-    /// A second set of sessions and connections, created on first use, for locks that cannot share a session with the
-    /// client's other locks. If this instance represents a session that the user created explicitly, the property
-    /// returns this instance.
+    /// A second set of sessions and connections for locks that cannot share a session with the client's other locks.
+    /// The set is created on first use. If this instance represents a session that the user created explicitly, the
+    /// property returns this instance.
     /// </summary>
     public ClientGroups Beside
     {
@@ -67,9 +67,10 @@ internal sealed class ClientGroups : IAsyncDisposable
     }
 
     /// <summary>
-    /// Notifies the second set of sessions (<see cref="Beside"/>) when the client starts or finishes revoking an
-    /// abandoned write. A lock in those sessions must not be released while the write can still be applied (safety rule
-    /// 30). The client loop calls this method before it completes the write's task.
+    /// Notifies the client's secondary sessions (<see cref="Beside"/>) when the client starts or finishes revoking a
+    /// write that its caller stopped waiting for. The secondary sessions must not release a lock while the cluster can
+    /// still apply that write (safety rule 30). The client loop calls this method before completing the task of the
+    /// write.
     /// </summary>
     public void ShareRevocation(int group, ClientEffect.RevocationChanged change)
     {
@@ -98,7 +99,8 @@ internal sealed class ClientGroups : IAsyncDisposable
         Route(operation, scope).RunAsync(operation, cancellationToken);
 
     /// <summary>
-    /// Runs an operation whose request contains the target group number, so that any connection can send it.
+    /// Runs an operation that can be sent over any connection, because the request itself identifies the target Raft
+    /// group.
     /// </summary>
     public Task<Completion> RunOnAnyAsync(Operation operation, CancellationToken cancellationToken) =>
         At(0).RunAsync(operation, cancellationToken);

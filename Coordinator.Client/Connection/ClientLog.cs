@@ -15,8 +15,8 @@ internal static partial class ClientLog
 
     /// <summary>Logs a client event.</summary>
     /// <param name="isWithinProcess">
-    /// Whether the server runs in this process. If so, connection events are logged at debug level. A session or lock
-    /// that is lost as a result is still logged separately.
+    /// Whether the server runs in this process. If so, connection events are logged at debug level. If a connection
+    /// failure causes the loss of a session or lock, that loss is still logged separately.
     /// </param>
     public static void Write(ILogger log, int group, ClientEvent happened, bool isWithinProcess = false)
     {
@@ -25,7 +25,7 @@ internal static partial class ClientLog
             case ClientEvent.Connected(var endpoint, var siloId):
                 Connected(log, isWithinProcess ? LogLevel.Debug : LogLevel.Information, group, endpoint, siloId);
                 break;
-            case ClientEvent.ClusterChangeCheck(var endpoint, var clusterId, var former):
+            case ClientEvent.ClusterChanged(var endpoint, var clusterId, var former):
                 AnotherCluster(log, endpoint, clusterId, former);
                 break;
             case ClientEvent.NotConnected(var endpoint, var reason, var isRepeated):

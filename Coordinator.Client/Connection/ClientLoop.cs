@@ -8,14 +8,14 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Drives the <see cref="ClientMachine"/> state machine by passing it events and the current time, and executes the
-/// effects that it returns.
+/// Drives the <see cref="ClientMachine"/> state machine. The loop passes events and the current time to the state
+/// machine and executes the returned effects.
 /// </summary>
 /// <remarks>
-/// Two dedicated threads run the state machine, one at a time. The loop thread also writes to the connection, and the
-/// connection thread reads from it. The loop therefore never needs the application's thread pool, and a response takes
-/// effect immediately even if the loop thread is blocked. Invariant: one run of the state machine (a turn) never waits
-/// for the network or for user code other than the logger.
+/// Two dedicated threads take turns running the state machine. The loop thread also writes to the connection, and the
+/// connection thread reads from the connection. The loop therefore never needs the application's thread pool, and a
+/// response takes effect immediately even if the loop thread is blocked. Invariant: one run of the state machine (a
+/// turn) never waits for the network. The only user code that a turn waits for is the logger.
 /// </remarks>
 internal sealed class ClientLoop
 {
@@ -159,8 +159,8 @@ internal sealed class ClientLoop
         {
             TakeTurn(null, []);
             TimeSpan idle = _link?.Write() ?? Timeout.InfiniteTimeSpan;
-            // If another thread stops the loop, it also wakes this thread. If this thread stopped the loop, nothing
-            // would wake it, so check the flag before waiting.
+            // Check _isStopped before waiting. If this thread stopped the loop itself, no other thread would wake it. A
+            // thread that stops the loop from outside also wakes this thread.
             if (idle != TimeSpan.Zero && !_isStopped)
                 _inbox.Wait(Shorter(idle, UntilTick()));
         }
@@ -278,9 +278,9 @@ internal sealed class ClientLoop
                 _machine.OnForeignRevocation(input.Revocation!, now);
                 break;
             case LoopInputKind.Shutdown:
-                // Notify the test platform here on the loop, not on the thread that requested the shutdown. Otherwise,
-                // the platform could see the client as idle and end the wait for the shutdown before that wait has
-                // started.
+                // Notify the test platform from the loop, not from the thread that requested the shutdown. Otherwise,
+                // the platform could consider the client idle and call StopWaiting before the client has started to
+                // wait for the shutdown.
                 _options.Platform?.Finishing(this, ++_finishings);
                 _machine.Shutdown(now);
                 break;
@@ -452,7 +452,8 @@ internal sealed class ClientLoop
             return;
         }
         loop.Post(new LoopInput(LoopInputKind.Submit, call));
-        // Set this after posting, so that no input about the call reaches the other loop before the call itself.
+        // Set ForwardedTo only after posting the call, so that the other loop receives the call before any later input
+        // that refers to the call.
         call.ForwardedTo = loop;
     }
 

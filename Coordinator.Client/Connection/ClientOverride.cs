@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Lets a test configure clients that an application creates too early for options to be injected, such as a
-/// configuration source at the start of Program.cs. The override applies only to the test's own async flow, not to
+/// Lets a test configure a client that the application creates before options can be injected. An example is the client
+/// of a configuration source at the start of Program.cs. The override applies only to the test's own async flow, not to
 /// concurrent tests.
 /// </summary>
 internal static class ClientOverride

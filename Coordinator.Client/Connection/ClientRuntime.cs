@@ -40,9 +40,9 @@ internal sealed class ClientRuntime : IAsyncDisposable
         cancellationToken.ThrowIfCancellationRequested();
         try
         {
-            // Reject calls above the limit on open requests here, so that they cannot accumulate in the loop's queue.
-            // Acquire requests are limited by the state machine instead, because only the state machine knows which of
-            // them count toward the limit.
+            // Enforce the limit on open requests here, so that excess calls cannot accumulate in the loop's queue. The
+            // state machine enforces the limit for acquire requests, because only the state machine knows which acquire
+            // requests count toward the limit.
             if (operation is not AcquireOperation && Interlocked.Increment(ref _openCalls) > _maxOpenCalls && !operation.BypassesRequestLimit)
                 throw TooMany();
             Activity? span = ClientSpans.Begin(operation);
@@ -81,8 +81,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
             using CancellationTokenRegistration registration = RegisterCancel(call, cancellationToken);
             do
             {
-                // A stream item counts as consumed only when the consumer requests the next one. The last item read is
-                // reported to the loop by the Waits input below.
+                // A stream item counts as consumed only when the consumer requests the next item. After the last
+                // available item, the LoopInputKind.Waits message below reports that item to the client loop.
                 StreamItem? last = null;
                 while (call.TryRead(out StreamItem? item))
                 {

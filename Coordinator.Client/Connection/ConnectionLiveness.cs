@@ -19,16 +19,18 @@ internal enum LivenessAction
 
 /// <summary>Decides when to ping the server and when to consider the connection dead.</summary>
 /// <remarks>
-/// While a request is outstanding, the server is pinged early to find out why it has not responded. If the request is
-/// only waiting for a lock, the server responds to the ping immediately. If the server's machine is unresponsive, the
-/// ping times out. On a slow link, the pong arrives after all data in flight. All times are relative to an arbitrary
-/// origin. <see cref="Heard"/> can be called from a different thread than the other members.
+/// While a request is outstanding, the client pings early to find out why the server has not responded. If the request
+/// is only waiting for a lock, the server responds to the ping immediately. If the server's machine is unresponsive,
+/// the ping times out. On a slow link, the pong arrives after all data in flight. All times are relative to an
+/// arbitrary origin. The <see cref="Heard"/> method can be called from a different thread than the other members.
 /// </remarks>
 /// <param name="interval">
-/// The idle time before the server is pinged if no request is outstanding. Zero disables pings.
+/// How long a connection without outstanding requests can be idle before the client pings the server. Zero disables
+/// pings.
 /// </param>
 /// <param name="timeout">
-/// The time that the server has to respond. If it is infinite, unsolicited pongs are sent instead of pings.
+/// How long the client waits for the response to a ping. If the timeout is infinite, the client sends unsolicited pongs
+/// instead of pings.
 /// </param>
 internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, TimeSpan start)
 {
@@ -42,8 +44,9 @@ internal sealed class ConnectionLiveness(TimeSpan interval, TimeSpan timeout, Ti
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// If a connection check runs more than this much later than scheduled, this process is assumed to have been
-    /// paused. The ping timeout then restarts, because the response might have arrived but not been read.
+    /// The maximum delay of a scheduled connection check. After a longer delay, the client assumes that this process
+    /// was paused. The client then restarts the ping timeout, because the response might have arrived during the pause
+    /// and still be unread.
     /// </summary>
     private static readonly TimeSpan MaxLate = TimeSpan.FromMilliseconds(250);
 

@@ -27,8 +27,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
     // The number of threads that are not running callbacks.
     private int _idle;
 
-    // Whether a thread is waiting for the next deadline, and the time at which that thread wakes. These fields avoid
-    // unnecessary wake-ups, each of which scans all monitors.
+    // Whether a thread is waiting for the next deadline, and the time at which that thread wakes. These fields prevent
+    // unnecessary wake-ups, because every wake-up scans all loss monitors.
     private bool _isWatched;
     private long _looksAt;
 
@@ -36,7 +36,7 @@ internal sealed class DeadlineThreads(Action<Thread> start)
 
     /// <summary>
     /// Starts monitoring the deadline of a session, lock or lease. This method is called again whenever the deadline is
-    /// extended, so a thread that failed to start is retried then.
+    /// extended. Each call also tries again to start any monitoring thread that previously failed to start.
     /// </summary>
     public void Watch(LossMonitor monitor)
     {
@@ -171,8 +171,8 @@ internal sealed class DeadlineThreads(Action<Thread> start)
         session.Check();
     }
 
-    /// <summary>Adds the monitors that are due to <paramref name="due"/>.</summary>
-    /// <returns>The time until the next of the remaining deadlines.</returns>
+    /// <summary>Adds each monitor whose deadline must be checked now to <paramref name="due"/>.</summary>
+    /// <returns>The time until the next of the other monitors must be checked.</returns>
     private TimeSpan FindDue(List<LossMonitor> due)
     {
         TimeSpan wait = Timeout.InfiniteTimeSpan;

@@ -1,9 +1,9 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Delays the inputs that a thread posts to the client loop until the thread has started to await the result. If the
-/// response arrived first, the continuation would be queued to the thread pool, where blocked callers can delay it
-/// indefinitely.
+/// Delays the inputs that a thread posts to the client loop until that thread has started to await the response.
+/// Without the delay, the response could arrive before the await. The continuation would then be queued to the thread
+/// pool, where blocked callers can delay it indefinitely.
 /// </summary>
 internal static class DeferredPosts
 {

@@ -3,16 +3,16 @@ using System.Net;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Resolves a host name and orders its addresses for connection attempts. A slow DNS server delays only the first
-/// connection, and an unreachable address moves to the end regardless of the DNS order. This class is thread-safe.
+/// Resolves a host name and orders the host's addresses for connection attempts. A slow DNS server delays only the
+/// first connection. An unreachable address moves to the end of the list, regardless of the order that DNS returned.
+/// This class is thread-safe.
 /// </summary>
 internal sealed class HostAddresses(Func<IPAddress[]> resolve)
 {
     private readonly OngoingWork<IPAddress[]> _lookup = new(TimeSpan.FromSeconds(30));
     private readonly Lock _gate = new();
 
-    // The addresses that have not worked since they were last tried, each with the sequence number of that connection
-    // attempt.
+    // Maps each address to the sequence number of its latest connection attempt, if that attempt has not succeeded.
     private readonly Dictionary<IPAddress, long> _tried = [];
     private volatile IPAddress[]? _known;
     private IPAddress? _serving;

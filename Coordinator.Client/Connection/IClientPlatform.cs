@@ -1,10 +1,10 @@
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A simulated environment in which a test runs a client. It has its own network, and a clock that advances only when
-/// the client's threads are idle. Invariant: a thread that passes work to another thread calls <see cref="Begin"/> for
-/// that work before it calls <see cref="End"/> for its own. A work count of zero therefore means that the client is
-/// idle. Implementations are thread-safe.
+/// A simulated environment in which a test runs a client. The environment has its own network, and a clock that
+/// advances only when the client's threads are idle. Invariant: a thread that passes work to another thread first calls
+/// <see cref="Begin"/> for the new work and then calls <see cref="End"/> for its own work. A work count of zero
+/// therefore means that the client is idle. Implementations are thread-safe.
 /// </summary>
 internal interface IClientPlatform
 {
@@ -25,8 +25,8 @@ internal interface IClientPlatform
     void Begin();
 
     /// <summary>
-    /// Increments the count of pending work, like <see cref="Begin"/>, for the cancellation of <paramref name="token"/>
-    /// by one of the process-wide deadline threads.
+    /// Records that a deadline monitoring thread is about to cancel <paramref name="token"/>. Like <see cref="Begin"/>,
+    /// this method increments the count of pending work.
     /// </summary>
     void BeginCancelling(CancellationToken token);
 
@@ -38,10 +38,10 @@ internal interface IClientPlatform
     void Ended(ClientLoop loop);
 
     /// <summary>
-    /// Reports that the client has started to release a lock or to shut down. If the client then becomes idle without
-    /// having finished, only a timeout could end its wait. The simulated clock no longer advances at the end of a test,
-    /// so the platform ends the wait by calling <see cref="ClientLoop.StopWaiting"/>.
+    /// Reports that the client has started to release a lock or to shut down. If the client becomes idle before that
+    /// operation finishes, only a timeout could end the operation. At the end of a test, the simulated clock stops and
+    /// no timeout can occur. The platform therefore calls <see cref="ClientLoop.StopWaiting"/> instead.
     /// </summary>
-    /// <param name="number">The sequence number of this call within the loop.</param>
+    /// <param name="number">A sequence number that the client loop increments for each call to this method.</param>
     void Finishing(ClientLoop loop, int number);
 }

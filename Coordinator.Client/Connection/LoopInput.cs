@@ -29,7 +29,7 @@ internal enum LoopInputKind
     Shutdown,
 
     /// <summary>
-    /// The client has started or finished revoking an abandoned write in another of its sessions. See
+    /// In another session, the client has started or finished revoking a write that its caller stopped waiting for. See
     /// <see cref="ClientGroups.ShareRevocation"/>.
     /// </summary>
     Revocation,

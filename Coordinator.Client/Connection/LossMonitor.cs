@@ -10,8 +10,8 @@ namespace Coordinator.Client.Connection;
 /// </summary>
 internal sealed class LossMonitor : IDisposable
 {
-    // The maximum time that a caller blocks while the client checks whether the session is still valid after a wall
-    // clock jump. It is longer than the time that the client allows the cluster for that check.
+    // The maximum time that a caller blocks after a wall clock jump, while the client asks the cluster whether the
+    // session is still valid. This time is longer than the client's timeout for that request.
     private static readonly TimeSpan MaxResponse = TimeSpan.FromSeconds(2);
 
     private readonly LossMonitor? _session;
@@ -217,7 +217,8 @@ internal sealed class LossMonitor : IDisposable
     private CancellationTokenSource NewToken()
     {
         CancellationTokenSource source = new();
-        // Callbacks run in reverse order of registration, so this one runs after all user callbacks.
+        // Cancellation callbacks run in reverse order of registration, so the callback registered here runs after all
+        // user callbacks.
         if (_clock.Platform is { } platform)
             source.Token.UnsafeRegister(static waiting => ((IClientPlatform)waiting!).End(), platform);
         return source;

@@ -3,9 +3,9 @@ using System.Diagnostics;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Runs a preparation step for a connection, such as a DNS lookup, that can take longer than one connection attempt.
-/// The step continues if the attempt is aborted, and the next attempt uses its result. This class is thread-safe and
-/// runs only on its callers' threads.
+/// Runs a connection setup step, such as a DNS lookup, that can take longer than one connection attempt. If the attempt
+/// is aborted, the step continues, and the next attempt uses the result of the step. This class is thread-safe and
+/// starts no threads of its own.
 /// </summary>
 /// <param name="maxAge">
 /// The age after which an earlier run of the step is ignored and the step is started again.

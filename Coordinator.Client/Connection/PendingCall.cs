@@ -4,7 +4,7 @@ namespace Coordinator.Client.Connection;
 
 /// <summary>
 /// A call that is waiting for its request to complete. Continuations run inline on the client's own thread, so only
-/// client code may await it. See <see cref="CallerTask{T}"/>.
+/// code inside the client library may await the call. See <see cref="CallerTask{T}"/>.
 /// </summary>
 internal class PendingCall(Operation operation)
 {

@@ -15,8 +15,8 @@ internal static class SiloTrust
     public static void Use(SslClientAuthenticationOptions security, RemoteCertificateValidationCallback? trust)
     {
         security.RemoteCertificateValidationCallback = trust;
-        // The .NET runtime builds a certificate chain before it invokes the callback. This policy applies only to that
-        // chain, which does not decide whether the certificate is trusted.
+        // The .NET runtime builds a certificate chain before invoking the validation callback. This policy only
+        // controls how that chain is built. The callback alone decides whether the certificate is trusted.
         security.CertificateChainPolicy = trust is null ? null : TrustedAuthority.CreateOfflinePolicy();
     }
 

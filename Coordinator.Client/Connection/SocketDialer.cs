@@ -79,7 +79,8 @@ internal sealed class SocketDialer(
     /// user's headers and validates the response.
     /// </summary>
     /// <param name="trust">
-    /// The validation callback from the client options, which <c>ConfigureWebSocket</c> might have replaced.
+    /// The certificate validation callback that was created from the client options. The user's
+    /// <c>ConfigureWebSocket</c> delegate might have set a different callback.
     /// </param>
     private BlockingWebSocket Open(
         Uri uri, ClientWebSocket client, RemoteCertificateValidationCallback? trust, Socket socket, CancellationToken aborted)

@@ -5,9 +5,9 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Performs the I/O of one connection. A dedicated thread connects and reads, and the client loop's thread writes. This
-/// class notifies the <see cref="ClientLoop"/> once when the connection opens and once when it ends. No notification
-/// follows the disconnect.
+/// Performs the I/O of one connection. A dedicated thread connects and reads. The client loop's thread writes. This
+/// class notifies the <see cref="ClientLoop"/> once when the connection opens and once when the connection ends. The
+/// disconnect is always the last notification.
 /// </summary>
 [SuppressMessage("Reliability", "CA1001", Justification = "The disposable fields hold no resources unless a wait handle is used.")]
 internal sealed class SocketLink
@@ -20,8 +20,8 @@ internal sealed class SocketLink
     private readonly Thread _reader;
     private readonly CancellationTokenSource _aborted = new();
 
-    // The queue of outgoing frames is bounded by the number of open requests, because each request is queued at most
-    // once. A watch can also queue an Abandon frame for its previous request.
+    // The queue of outgoing frames cannot grow without limit. Each open request is queued at most once. In addition, a
+    // watch can queue an Abandon frame to cancel the watch's previous request.
     private readonly Lock _gate = new();
     private readonly OutgoingFrames _outgoing = new();
     private readonly byte[] _message = new byte[IMessageSocket.HeaderRoom + Limits.MessageBytesMax];
@@ -66,16 +66,21 @@ internal sealed class SocketLink
     }
 
     /// <summary>
-    /// Writes one message of queued frames and any keep-alive that is due. It blocks while the server is not reading.
+    /// Sends any keep-alive that is due, and then sends queued frames in one WebSocket message. This method blocks
+    /// while the server is not reading.
     /// </summary>
-    /// <returns>The maximum time until the next call. Zero means that more frames might be queued.</returns>
+    /// <returns>
+    /// The maximum time that the caller may wait before it calls this method again. Zero means that more frames might
+    /// be queued.
+    /// </returns>
     public TimeSpan Write()
     {
         if (_socket is not { } socket || _reason is not null)
             return Timeout.InfiniteTimeSpan;
         try
         {
-            // Also send keep-alives between the messages of a large payload, which can take a long time.
+            // Sending a large payload can take a long time, so keep-alives are also sent between the payload's
+            // messages.
             TimeSpan idle = socket.Tend();
             int bytes;
             lock (_gate)

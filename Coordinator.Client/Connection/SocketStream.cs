@@ -4,10 +4,10 @@ using System.Net.Sockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// A blocking stream over a connected socket that does not depend on the thread pool. A blocked write calls
-/// <paramref name="stalled"/> repeatedly, so that the thread can continue its other work.
+/// A blocking stream that wraps a connected socket and does not depend on the thread pool. While a write is blocked,
+/// the stream calls <paramref name="stalled"/> repeatedly, so that the writing thread can do other work.
 /// </summary>
-/// <param name="maxStall">The time without write progress after which the server is considered dead.</param>
+/// <param name="maxStall">How long a write can make no progress before the server is considered dead.</param>
 internal sealed class SocketStream(Socket socket, TimeSpan maxStall, Action stalled) : Stream
 {
     // The maximum size of one send call. A socket that reports being writable always accepts this many bytes. A larger

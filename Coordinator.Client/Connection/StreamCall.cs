@@ -5,9 +5,9 @@ using Coordinator.Client.Machine;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// The consumer side of a stream, such as a watch. The consumer notifies the client loop each time it starts to wait
-/// for items, and the loop wakes it only after that notification (see <see cref="DeferredPosts"/>). Invariant: when the
-/// consumer learns that the stream has ended, the call's task already contains the reason.
+/// The consumer side of a stream, such as a watch. The consumer notifies the client loop each time the consumer starts
+/// to wait for items. The loop wakes the consumer only after that notification (see <see cref="DeferredPosts"/>).
+/// Invariant: when the consumer learns that the stream has ended, this call's task already contains the reason.
 /// </summary>
 internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
 {
@@ -30,12 +30,15 @@ internal sealed class StreamCall(StreamOperation stream) : PendingCall(stream)
 
     public void Add(StreamItem item) => _items.Enqueue(item);
 
-    /// <summary>Called by the loop when it learns that the consumer is waiting.</summary>
+    /// <summary>
+    /// Marks the consumer as waiting for items. The client loop calls this method when it receives the consumer's
+    /// notification.
+    /// </summary>
     public void BeginWait() => Interlocked.Exchange(ref _isWaiting, 1);
 
     /// <summary>
-    /// Wakes a waiting consumer if items are available or the stream has ended. The client loop calls this method after
-    /// it has left its lock.
+    /// Wakes a waiting consumer if items are available or the stream has ended. The client loop calls this method
+    /// outside the loop's lock.
     /// </summary>
     public void Wake()
     {

@@ -4,8 +4,9 @@ using System.Security.Cryptography.X509Certificates;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Validates certificates against a private certificate authority in a PEM file, ignoring the system trust store. The
-/// file can contain the root certificate or only an intermediate certificate, as cert-manager writes for some issuers.
+/// Validates certificates against a private certificate authority from a PEM file. The system trust store is ignored.
+/// The file can contain the root certificate or only an intermediate certificate. For some issuers, cert-manager writes
+/// only the intermediate certificate.
 /// </summary>
 internal static class TrustedAuthority
 {
@@ -54,8 +55,12 @@ internal static class TrustedAuthority
     };
 
     /// <summary>Returns whether one of the authorities has signed the certificate.</summary>
-    /// <param name="sent">The chain that the remote party sent, which contains the intermediate certificates.</param>
-    /// <param name="purpose">The extended key usage that a certificate with restricted usage must allow.</param>
+    /// <param name="sent">
+    /// The certificate chain from the remote party, which supplies the intermediate certificates.
+    /// </param>
+    /// <param name="purpose">
+    /// The required extended key usage. It is checked only if the certificate restricts its usage.
+    /// </param>
     public static bool HasSigned(X509Certificate2Collection authorities, X509Certificate certificate, X509Chain? sent, string purpose)
     {
         using X509Chain chain = new();

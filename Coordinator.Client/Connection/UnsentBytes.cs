@@ -3,9 +3,9 @@ using System.Net.Sockets;
 namespace Coordinator.Client.Connection;
 
 /// <summary>
-/// Limits the amount of data that the operating system has accepted for a socket but not yet sent. Without a limit, the
-/// backlog can reach megabytes. On a slow link, it would delay a keep-alive beyond the session TTL, and the sender
-/// could not detect whether data is still being transmitted.
+/// Limits how much unsent data the operating system buffers for a socket. Without a limit, the buffer can grow to
+/// megabytes. On a slow link, that backlog would delay a keep-alive until after the session has expired. The sender
+/// also could not detect whether data is still being transmitted.
 /// </summary>
 internal static class UnsentBytes
 {

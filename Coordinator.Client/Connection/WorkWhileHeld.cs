@@ -35,7 +35,7 @@ internal static class WorkWhileHeld
         if (IsLost())
             throw Lost(null);
 
-        // A release is not a loss: the work may release the handle as its last step.
+        // A released lock does not count as lost, because the callback is allowed to release the lock as its last step.
         bool IsLost() => !isHeld() && lost.IsCancellationRequested;
 
         LockLostException Lost(Exception? cause) => new($"'{name}' was lost before the work ended. The work may be incomplete.", cause);

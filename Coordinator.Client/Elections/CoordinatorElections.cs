@@ -8,8 +8,8 @@ namespace Coordinator.Client;
 /// <summary>Provides leader elections.</summary>
 /// <remarks>
 /// In each election, one candidate is the leader and publishes a value. When the leadership ends, the next candidate in
-/// the queue becomes the leader. A client runs one campaign per election at a time, and other callers that use the same
-/// client wait for that campaign to end.
+/// the queue becomes the leader. A client can have only one candidate in an election at a time. Other callers that
+/// share the client wait until that candidate leaves the election.
 /// </remarks>
 public class CoordinatorElections : CoordinatorHoldings
 {

@@ -6,7 +6,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// Represents the leadership of an election. It lasts until it is lost or the leader resigns by calling
+/// Represents the leadership of an election. The leadership ends when it is lost or when the leader resigns by calling
 /// <see cref="HoldingHandle.ReleaseAsync"/>.
 /// </summary>
 public class LeadershipHandle : HoldingHandle

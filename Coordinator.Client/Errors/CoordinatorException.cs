@@ -34,8 +34,9 @@ public class CoordinatorException : Exception
 /// been applied.
 /// </summary>
 /// <remarks>
-/// A configuration write is never applied after a later request of the same client to the same group, so a linearizable
-/// read shows its final outcome. A change to the cluster's members can still complete later and is safe to retry.
+/// To find out whether a configuration write was applied, make a linearizable read with the same client. The result is
+/// final, because a write is never applied after the client's later requests to the same Raft group. A cluster
+/// membership change can still complete later and is safe to retry.
 /// </remarks>
 /// <param name="message">The message that describes the error.</param>
 public sealed class CoordinatorOutcomeUnknownException(string message)
@@ -51,10 +52,11 @@ public sealed class TooManyOpenRequestsException(string message)
 
 /// <summary>
 /// The exception that is thrown when the cluster does not respond within
-/// <see cref="CoordinatorClientOptions.RequestTimeout"/> and nothing was changed.
+/// <see cref="CoordinatorClientOptions.RequestTimeout"/>. The request changed nothing.
 /// </summary>
 /// <remarks>
-/// The request was a read, was never sent, or was an acquire request that the client cancels in the background.
+/// This exception applies to reads, to requests that were never sent, and to acquire requests. The client cancels a
+/// timed-out acquire request in the background.
 /// </remarks>
 /// <param name="message">The message that describes the error.</param>
 public sealed class CoordinatorTimeoutException(string message) : TimeoutException(message)
@@ -106,8 +108,8 @@ public sealed class RevisionCompactedException(long compactedRevision, string me
 }
 
 /// <summary>
-/// The exception that is thrown when a key does not have the expected version or revision, or exists although it must
-/// not. Nothing was changed.
+/// The exception that is thrown when a condition on a key is not met. Either the key has an unexpected version or
+/// revision, or the key exists but was expected not to exist. Nothing was changed.
 /// </summary>
 /// <remarks>Usually another writer changed the key first. Read the key again before you retry.</remarks>
 /// <param name="message">The message that describes the error.</param>
@@ -136,8 +138,8 @@ public sealed class QuotaExceededException(string kind, long limit, string? pref
     public long Limit { get; } = limit;
 
     /// <summary>
-    /// Gets the name prefix that the quota applies to across all callers, or <see langword="null"/> if the quota
-    /// applies to this caller.
+    /// Gets the name prefix that the quota applies to, or <see langword="null"/> if the quota applies only to this
+    /// caller. All callers share a prefix quota.
     /// </summary>
     public string? Prefix { get; } = prefix;
 }

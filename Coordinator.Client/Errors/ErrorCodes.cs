@@ -75,7 +75,7 @@ public static class ErrorCodes
     public const ErrorCode TooManyOpenRequests = ErrorCode.TooManyOpenRequests;
     /// <summary>The group has reached its maximum number of sessions.</summary>
     public const ErrorCode TooManySessions = ErrorCode.TooManySessions;
-    /// <summary>The specified acquire request is neither waiting in a queue nor holding a resource.</summary>
+    /// <summary>The specified acquire request is not waiting in a queue and does not hold a resource.</summary>
     public const ErrorCode NotWaiting = ErrorCode.NotWaiting;
     /// <summary>The request ID was already used for a different operation.</summary>
     public const ErrorCode RequestMismatch = ErrorCode.RequestMismatch;
@@ -117,12 +117,12 @@ public static class ErrorCodes
     /// <summary>An internal error occurred.</summary>
     public const ErrorCode Internal = ErrorCode.Internal;
     /// <summary>
-    /// The replica has not yet reached the state that the caller has already seen. Retry, or use another server.
+    /// The server's copy of the data is older than data that the caller has already seen. Retry, or use another server.
     /// </summary>
     public const ErrorCode ReplicaBehind = ErrorCode.ReplicaBehind;
     /// <summary>
-    /// The caller has already seen a newer state than the group's current state. Either a database was rolled back, or
-    /// the log position that the caller sent belongs to another cluster or group.
+    /// The Raft group's current state is older than a state that the caller has already seen. Either a database was
+    /// rolled back, or the caller sent a log position from another cluster or group.
     /// </summary>
     public const ErrorCode RolledBack = ErrorCode.RolledBack;
     /// <summary>The maximum number of watches is already open.</summary>
@@ -168,15 +168,15 @@ public static class ErrorCodes
     /// <summary>The group has reached its maximum number of leases.</summary>
     public const ErrorCode TooManyLeases = ErrorCode.TooManyLeases;
     /// <summary>
-    /// The session holds several grants of the semaphore with different permit counts, and the request does not
-    /// identify which grant it refers to.
+    /// The session has acquired the semaphore several times with different permit counts. The request does not specify
+    /// which acquisition it refers to.
     /// </summary>
     public const ErrorCode HoldingAmbiguous = ErrorCode.HoldingAmbiguous;
     /// <summary>The session has reached the maximum number of reentries into the lock.</summary>
     public const ErrorCode TooManyReentries = ErrorCode.TooManyReentries;
     /// <summary>
-    /// The group was restored or has recovered from data loss. It grants no locks until a grace period has passed,
-    /// because former holders might still be working.
+    /// The Raft group was restored or has recovered from data loss. The group grants no locks during a grace period,
+    /// because previous lock holders might still be working.
     /// </summary>
     public const ErrorCode GrantsHeldBack = ErrorCode.GrantsHeldBack;
     /// <summary>The semaphore's limit or the requested number of permits is out of range.</summary>
@@ -188,7 +188,7 @@ public static class ErrorCodes
     /// <summary>The job is paused.</summary>
     public const ErrorCode JobPaused = ErrorCode.JobPaused;
     /// <summary>
-    /// The job run is not due yet according to the leading server's clock, or its retry delay has not elapsed.
+    /// The job run is not due yet according to the Raft leader's clock, or the run's retry delay has not elapsed.
     /// </summary>
     public const ErrorCode RunNotDue = ErrorCode.RunNotDue;
     /// <summary>This run of the job, or a later run, has already been started.</summary>
@@ -209,8 +209,8 @@ public static class ErrorCodes
     /// </summary>
     public const ErrorCode ReleaseInProgress = ErrorCode.ReleaseInProgress;
     /// <summary>
-    /// A hold time or lock delay is out of range, or <see cref="AcquireOptions.MaxHold"/> is so short that the lock
-    /// expires before the client can return it.
+    /// The maximum hold time or the lock delay is out of range. This error also occurs if
+    /// <see cref="AcquireOptions.MaxHold"/> is so short that the lock expires before the caller receives the handle.
     /// </summary>
     public const ErrorCode InvalidHoldTime = ErrorCode.InvalidHoldTime;
     /// <summary>The request acquires more than 32 resources at once.</summary>

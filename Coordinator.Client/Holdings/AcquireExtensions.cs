@@ -94,7 +94,9 @@ public static class AcquireExtensions
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).TryAcquireWriteLockAsync(name, null, cancellationToken);
 
-    /// <summary>Acquires a read lock with the exclusive right to upgrade, waiting until it is available.</summary>
+    /// <summary>
+    /// Acquires a read lock with the exclusive right to upgrade to a write lock. Waits until the lock is available.
+    /// </summary>
     /// <param name="locks">The reader-writer locks of a client or session.</param>
     /// <param name="name">The name of the lock.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
@@ -104,7 +106,9 @@ public static class AcquireExtensions
         this CoordinatorReaderWriterLocks locks, string name, CancellationToken cancellationToken) =>
         Given(locks).AcquireUpgradeableReadLockAsync(name, null, cancellationToken);
 
-    /// <summary>Tries once to acquire a read lock with the exclusive right to upgrade, without waiting.</summary>
+    /// <summary>
+    /// Tries once, without waiting, to acquire a read lock with the exclusive right to upgrade to a write lock.
+    /// </summary>
     /// <param name="locks">The reader-writer locks of a client or session.</param>
     /// <param name="name">The name of the lock.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>

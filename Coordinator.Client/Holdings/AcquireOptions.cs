@@ -25,8 +25,9 @@ public sealed record AcquireOptions
     /// default) and <see cref="Timeout.InfiniteTimeSpan"/> mean no limit.
     /// </value>
     /// <remarks>
-    /// Allow enough time for several round trips to the cluster. If the lock expires three times in a row before the
-    /// client can return it, the call fails with <see cref="ErrorCode.InvalidHoldTime"/>.
+    /// Allow enough time for several round trips to the cluster. Otherwise, the lock can expire before the caller
+    /// receives the handle. If that happens three times in a row, the call fails with
+    /// <see cref="ErrorCode.InvalidHoldTime"/>.
     /// </remarks>
     public TimeSpan MaxHold { get; init; }
 
@@ -85,23 +86,23 @@ public sealed record AcquireOptions
     /// The default is <see langword="null"/>, which uses <see cref="CoordinatorClientOptions.RefusesDeadlocks"/>.
     /// </value>
     /// <remarks>
-    /// <para>A wait deadlocks if it closes a cycle of sessions that wait for each other, or if this client already
-    /// holds the lock. Every waiter in the cycle must set this option. Otherwise, the wait continues and is logged,
-    /// because another task might release the lock.</para>
+    /// <para>A wait deadlocks if it creates a cycle of sessions that wait for each other, or if this client already
+    /// holds the lock. The wait is rejected only if every waiter in the cycle sets this option. Otherwise, the wait
+    /// continues and is logged, because another task might release the lock.</para>
     /// <para>Set this option only if the caller releases nothing while it waits, that is, if only one task uses the
     /// client or <see cref="CoordinatorSession"/>.</para>
     /// </remarks>
     public bool? RefusesDeadlock { get; init; }
 
     /// <summary>
-    /// Gets a value indicating whether the client caches a single exclusive lock after its handle is released, until
-    /// another client requests it.
+    /// Gets a value indicating whether the client caches a single exclusive lock after the lock's handle is released.
+    /// The lock stays cached until another client requests the lock.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
     /// <remarks>
     /// <para>Reacquiring a cached lock needs no network request and returns the same
     /// <see cref="HoldingHandle.FencingToken"/>. Other clients must wait for this client to release the lock. If this
-    /// client is unreachable, they might wait until its session expires.</para>
+    /// client is unreachable, other clients might wait until this client's session expires.</para>
     /// <para>The option cannot be combined with <see cref="MaxHold"/>, <see cref="IsReentrant"/> or
     /// <see cref="RefusesDeadlock"/>. Deadlock detection for other callers ignores cached locks.</para>
     /// </remarks>
@@ -135,7 +136,8 @@ public sealed record AcquireOptions
         IsKept = KeepAfterRelease,
     };
 
-    // Other code controls the activity ID, so an invalid ID is dropped instead of failing the acquire request.
+    // The activity ID comes from outside this library and might be invalid. Omit an invalid ID so that the acquire
+    // request does not fail.
     internal static string CurrentTraceId =>
         Activity.Current?.Id is { } id && ResourceName.LabelProblem(id) is null ? id : "";
 }

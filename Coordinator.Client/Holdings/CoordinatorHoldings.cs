@@ -6,8 +6,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client;
 
 /// <summary>
-/// The base class for the operations on locks, semaphores, elections and leases. It provides methods that inspect these
-/// resources and release resources that other clients hold.
+/// The base class for the operations on locks, semaphores, elections and leases. Its methods can inspect these
+/// resources and can release a resource that another client holds.
 /// </summary>
 /// <remarks>
 /// All methods throw <see cref="ArgumentException"/> for an invalid name, <see cref="CoordinatorTimeoutException"/> if

@@ -18,8 +18,8 @@ public sealed record ForcedReleaseEntry
     public string Name { get; init; } = "";
 
     /// <summary>
-    /// Gets the time of the release, according to the leading server's clock. The value is <see langword="null"/> if
-    /// the release happened before the cluster began to record these times.
+    /// Gets the time of the release, according to the clock of the Raft leader. The value is <see langword="null"/> if
+    /// the release happened before the cluster began to record release times.
     /// </summary>
     public DateTimeOffset? At { get; init; }
 
@@ -28,7 +28,7 @@ public sealed record ForcedReleaseEntry
     /// </summary>
     public TimeSpan Ago { get; init; }
 
-    /// <summary>Gets the ID of the holder's session, or 0 for a lease.</summary>
+    /// <summary>Gets the ID of the holder's session, or 0 if the released resource was a lease.</summary>
     public long SessionId { get; init; }
 
     /// <summary>Gets the metadata of the holder's session.</summary>

@@ -18,7 +18,7 @@ public sealed record HoldingDescription
     public int Limit { get; init; }
 
     /// <summary>
-    /// Gets the remaining time for which the resource cannot be acquired because its last holder set
+    /// Gets the remaining time during which the resource cannot be acquired. The delay applies if the last holder set
     /// <see cref="AcquireOptions.LockDelay"/> or <see cref="AcquireOptions.AtLeastFor"/>. The value is usually zero.
     /// </summary>
     public TimeSpan Delay { get; init; }
@@ -70,15 +70,18 @@ public sealed record HolderDescription
     /// <summary>Gets the fencing token of the grant.</summary>
     public long FencingToken { get; init; }
 
-    /// <summary>Gets the token floor of the grant. See <see cref="HoldingHandle.Floor"/>.</summary>
+    /// <summary>
+    /// Gets the lowest fencing token among all holders of the resource at the time this holder acquired the resource.
+    /// See <see cref="HoldingHandle.Floor"/>.
+    /// </summary>
     public long Floor { get; init; }
 
     /// <summary>Gets the time that has elapsed since the holder acquired the resource.</summary>
     public TimeSpan Held { get; init; }
 
     /// <summary>
-    /// Gets the time at which the holder acquired the resource, according to the leading server's clock. The value is
-    /// <see langword="null"/> if the resource was acquired before the cluster began to record these times.
+    /// Gets the time at which the holder acquired the resource, according to the clock of the Raft leader. The value is
+    /// <see langword="null"/> if the resource was acquired before the cluster began to record acquisition times.
     /// </summary>
     public DateTimeOffset? Since { get; init; }
 
@@ -158,7 +161,7 @@ public sealed record WaiterDescription
     /// <summary>Gets the ID of the waiting session.</summary>
     public long SessionId { get; init; }
 
-    /// <summary>Gets the time that has elapsed since the request was written to the log.</summary>
+    /// <summary>Gets the time that has elapsed since the request was written to the Raft log.</summary>
     public TimeSpan Waited { get; init; }
 
     /// <summary>Gets the time until the wait times out, or <see langword="null"/> if it has no limit.</summary>

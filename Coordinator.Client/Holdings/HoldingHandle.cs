@@ -47,17 +47,18 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     public virtual string Name => Holding.Name;
 
     /// <summary>
-    /// Gets the fencing token, which is the index of the log entry that granted the resource. It increases each time
-    /// the resource is granted exclusively.
+    /// Gets the fencing token, which is the index of the Raft log entry that granted the resource. The token increases
+    /// each time the resource is granted exclusively.
     /// </summary>
     public virtual long FencingToken => Holding.Grant.Token;
 
     /// <summary>
-    /// Gets the lowest fencing token among all holders of the resource at the time this handle was acquired.
+    /// Gets the floor, which is the lowest fencing token among all holders of the resource at the time this handle was
+    /// acquired.
     /// </summary>
     /// <remarks>
     /// For an exclusive lock, the floor equals <see cref="FencingToken"/>. A protected resource records the highest
-    /// floor that it has seen and rejects tokens below it.
+    /// floor that it has seen and rejects tokens below that floor.
     /// </remarks>
     public virtual long Floor => Holding is null ? FencingToken : Holding.Grant.Floors[0];
 
@@ -66,9 +67,9 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
 
     /// <summary>Gets a token that is canceled when the lock, permit or leadership is lost.</summary>
     /// <remarks>
-    /// <para>It is lost when its session ends, when the session's deadline passes without a response from the cluster,
-    /// when its maximum hold time ends, when it is released by force, or when the leadership is handed over. A normal
-    /// release does not cancel the token.</para>
+    /// <para>A loss occurs when the session ends, when the session's deadline passes without a response from the
+    /// cluster, or when the maximum hold time ends. A forced release and a leadership handover also count as a loss. A
+    /// normal release does not cancel the token.</para>
     /// <para>Reading the property compares the current time with the session's deadline. If the wall clock has passed
     /// the deadline but the monotonic clock has not, the property blocks for up to 1 second until the cluster confirms
     /// the session.</para>
@@ -100,20 +101,20 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// Gets the time until which the grant is guaranteed to be held without further contact with the cluster.
     /// </summary>
     /// <remarks>
-    /// The time advances with each confirmed keep-alive, up to the end of the maximum hold time. It is in the past
-    /// after the grant is lost.
+    /// The time advances with each confirmed keep-alive, up to the end of the maximum hold time. After the grant is
+    /// lost, the property returns a time in the past.
     /// </remarks>
     public virtual DateTimeOffset ValidUntil => _monitor.ValidUntil;
 
     /// <summary>
-    /// A token like <see cref="LostToken"/> whose cancellation cannot be delayed by blocking <see cref="LostToken"/>
-    /// callbacks.
+    /// A token that is canceled when the grant is lost. Callbacks that are registered on <see cref="LostToken"/> cannot
+    /// delay the cancellation of this token, even if they block.
     /// </summary>
     internal CancellationToken IsolatedLostToken => _monitor is null ? LostToken : _monitor.IsolatedLostToken;
 
     /// <summary>
-    /// Prevents the client from releasing this lock when it shuts down. If the lock is still held at that point, it
-    /// expires with the session's time to live.
+    /// Prevents the client from releasing this lock during shutdown. If the lock is still held at shutdown, the lock
+    /// expires when the session's time to live ends.
     /// </summary>
     internal void OutlastClient()
     {
@@ -122,7 +123,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Marks the lock as never used, so that releasing it frees it immediately regardless of its minimum hold time.
+    /// Marks the lock as never used. A release then frees the lock immediately, even if the minimum hold time has not
+    /// ended.
     /// </summary>
     internal void LeaveUnused() => Holding.IsHandedOut = false;
 
@@ -153,8 +155,9 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <param name="cancellationToken">A token that cancels the work.</param>
     /// <returns>A task that completes when the work has ended.</returns>
     /// <exception cref="LockLostException">
-    /// The handle was already lost or released, and the work did not start. Or the handle was lost before the work
-    /// ended, even if the work returned normally. If the work failed, its exception is the inner exception.
+    /// The handle was already lost or released, and the work did not start. The exception is also thrown if the handle
+    /// was lost while the work ran, even if the work returned normally. If the work failed, the inner exception
+    /// contains that failure.
     /// </exception>
     public virtual Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken = default) =>
         WorkWhileHeld.RunAsync(Name, work, () => IsHeld, LostToken, cancellationToken);
@@ -162,8 +165,8 @@ public abstract class HoldingHandle : IAsyncDisposable, IDisposable
     /// <summary>Releases the grant. You can call this method more than once.</summary>
     /// <remarks>
     /// The method does not throw if the grant is already lost, or if the cluster does not respond within the request
-    /// timeout. The client continues to retry in the background, and the end of the session releases the grant at the
-    /// latest.
+    /// timeout. After a timeout, the client retries the release in the background. At the latest, the grant is released
+    /// when the session ends.
     /// </remarks>
     /// <param name="cancellationToken">A token that cancels the wait for the confirmation, but not the release.</param>
     /// <returns>

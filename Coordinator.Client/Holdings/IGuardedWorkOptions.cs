@@ -8,12 +8,14 @@ namespace Coordinator.Client;
 public interface IGuardedWorkOptions
 {
     /// <summary>
-    /// Registers a callback that runs before each execution of the work. The object that it returns is disposed when
-    /// the work ends.
+    /// Registers a callback that runs before each execution of the work. The object that the callback returns is
+    /// disposed when the work ends.
     /// </summary>
-    /// <param name="begin">The callback, which receives the work's scoped services and the handle of its grant.</param>
+    /// <param name="begin">
+    /// The callback, which receives the work's scoped services and the handle of the lock or leadership.
+    /// </param>
     /// <param name="check">
-    /// An optional callback that runs once at host startup with scoped services. It throws
+    /// An optional callback that receives scoped services and runs once at host startup. This callback throws
     /// <see cref="InvalidOperationException"/> if the application is not configured correctly.
     /// </param>
     void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null);

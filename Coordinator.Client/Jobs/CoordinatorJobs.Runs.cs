@@ -11,16 +11,16 @@ public partial class CoordinatorJobs
     internal string Instance => _groups.Options.ClientName;
 
     /// <summary>
-    /// Returns the Raft group that stores a job, waiting for the number of groups if it is not known yet. One stream
-    /// reports the changes to all jobs in a group.
+    /// Returns the number of the Raft group that stores a job. If the client does not know the group count yet, the
+    /// method waits for the count. Each group has one stream that reports changes to the group's jobs.
     /// </summary>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
     internal async Task<int> GroupOfAsync(string name, CancellationToken cancellationToken) =>
         GroupOfName.Of(name, await _groups.CountAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>
-    /// Registers this client as an instance that can run the job with the given schedule. The session is then
-    /// subscribed to changes of the job, even if a newer schedule has replaced the given one.
+    /// Registers this client as an instance that can run the job with the given schedule. The call also subscribes the
+    /// client's session to changes of the job, even if a newer schedule has replaced the given schedule.
     /// </summary>
     /// <returns>The ID of the session.</returns>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
@@ -66,9 +66,9 @@ public partial class CoordinatorJobs
     }
 
     /// <summary>
-    /// Streams the current state of all jobs that the session has registered, and then each job that changes or is no
-    /// longer registered. The stream resumes after a lost connection and fails with
-    /// <see cref="ErrorCode.SessionNotFound"/> when the session ends.
+    /// Streams the jobs that the session has registered. The stream first reports the current state of all these jobs.
+    /// It then reports each job that changes or is no longer registered. The stream resumes after a lost connection.
+    /// When the session ends, the stream fails with <see cref="ErrorCode.SessionNotFound"/>.
     /// </summary>
     internal IAsyncEnumerable<StreamItem.Jobs> ObserveAsync(int group, long sessionId, CancellationToken cancellationToken) =>
         new CallerEnumerable<StreamItem.Jobs>(ChangesAsync(group, sessionId, cancellationToken));

@@ -7,9 +7,9 @@ namespace Coordinator.Client;
 
 /// <summary>Inspects and controls scheduled jobs.</summary>
 /// <remarks>
-/// Application instances register and run jobs through the Coordinator.Hosting package. A run holds the exclusive lock
-/// with the job's name, so you can also use <see cref="CoordinatorLocks"/> to describe or stop it. The methods throw
-/// the same exceptions as those of <see cref="CoordinatorHoldings"/>.
+/// Application instances register and run jobs through the Coordinator.Hosting package. A job run holds an exclusive
+/// lock that has the same name as the job. You can therefore also use <see cref="CoordinatorLocks"/> to inspect or stop
+/// the run. The methods throw the same exceptions as the methods of <see cref="CoordinatorHoldings"/>.
 /// </remarks>
 public partial class CoordinatorJobs
 {

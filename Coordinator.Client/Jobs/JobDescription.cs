@@ -14,8 +14,8 @@ public sealed record JobDescription
     public string Schedule { get; init; } = "";
 
     /// <summary>
-    /// Gets the time at which the next run is due, or <see langword="null"/> if there is no further run or no instance
-    /// has reported the time.
+    /// Gets the time at which the next run is due. The value is <see langword="null"/> if no further run is scheduled,
+    /// or if no application instance has reported the due time.
     /// </summary>
     public DateTimeOffset? NextDue { get; init; }
 
@@ -26,7 +26,8 @@ public sealed record JobDescription
     public JobRunDescription? Run { get; init; }
 
     /// <summary>
-    /// Gets the retry or manually requested run that is waiting to start, or <see langword="null"/> if there is none.
+    /// Gets the run that is waiting to start, or <see langword="null"/> if no run is waiting. A waiting run is either a
+    /// retry or a manually requested run.
     /// </summary>
     public PendingRunDescription? Pending { get; init; }
 
@@ -113,7 +114,9 @@ public sealed record JobRunDescription
 /// <summary>Specifies how a run of a scheduled job ended.</summary>
 public enum JobRunOutcome
 {
-    /// <summary>The instance failed, lost the lock, or could not report the outcome.</summary>
+    /// <summary>
+    /// The application instance that executed the run failed, lost the job's lock, or could not report the outcome.
+    /// </summary>
     Lost = RunOutcome.Lost,
 
     /// <summary>The run completed successfully.</summary>
@@ -125,7 +128,9 @@ public enum JobRunOutcome
     /// <summary>The run was stopped by its time limit, by the next run, or by an operator.</summary>
     Stopped = RunOutcome.Stopped,
 
-    /// <summary>The instance was shut down, and another instance restarts the run.</summary>
+    /// <summary>
+    /// The application instance that executed the run was shut down. Another instance restarts the run.
+    /// </summary>
     HandedOver = RunOutcome.HandedOver,
 }
 

@@ -5,7 +5,9 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Client;
 
-/// <summary>Represents a run of a scheduled job, which holds the exclusive lock with the job's name.</summary>
+/// <summary>
+/// Represents a run of a scheduled job. The run holds an exclusive lock that has the same name as the job.
+/// </summary>
 /// <remarks>
 /// You can pass the run to any API that accepts a <see cref="HoldingHandle"/>, such as the APIs that protect database
 /// writes with a fencing token. The scheduler releases the lock when the run ends.
@@ -31,8 +33,8 @@ public class JobRun : HoldingHandle
     public virtual DateTimeOffset ScheduledFor { get; }
 
     /// <summary>
-    /// Gets the attempt number, starting at 1. It is higher if an earlier attempt failed, or if its instance stopped or
-    /// crashed.
+    /// Gets the attempt number, starting at 1. The number is greater than 1 if an earlier attempt failed, or if the
+    /// application instance stopped or crashed during an earlier attempt.
     /// </summary>
     public virtual int Attempt { get; } = 1;
 

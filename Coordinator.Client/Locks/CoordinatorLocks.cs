@@ -65,10 +65,12 @@ public class CoordinatorLocks : CoordinatorHoldings
 
     /// <summary>Acquires several exclusive locks atomically, waiting until all of them are available.</summary>
     /// <remarks>
-    /// <para>The request holds nothing while it waits and lets other callers pass. It therefore does not deadlock with
-    /// a request for the same locks in another order, or with code that follows a lock order.</para>
-    /// <para>In a cluster with several groups, the locks must be in one group, which a common namespace such as
-    /// <c>orders/</c> ensures. Otherwise, the request fails with <see cref="ErrorCode.SpansGroups"/>.</para>
+    /// <para>While the request waits, it holds none of the locks and lets other callers go first. The request therefore
+    /// does not deadlock with a request for the same locks in another order, or with code that always acquires locks in
+    /// a fixed order.</para>
+    /// <para>If the cluster has several Raft groups, all of the locks must be in the same group. Otherwise, the request
+    /// fails with <see cref="ErrorCode.SpansGroups"/>. To keep locks in the same group, give their names a common
+    /// namespace such as <c>orders/</c>.</para>
     /// </remarks>
     /// <param name="names">The names of 1 to 32 locks.</param>
     /// <param name="options">

@@ -56,17 +56,18 @@ public class CoordinatorReaderWriterLocks : CoordinatorHoldings
     /// </summary>
     /// <remarks>
     /// <para>Plain readers can hold the lock at the same time. <see cref="ReaderWriterLockHandle.UpgradeAsync"/> is
-    /// never rejected because of another reader's upgrade. It waits for the readers to leave, ahead of all other
-    /// waiters.</para>
-    /// <para>A session can hold a lock only once, so the client holds this lock in a second session, separate from its
-    /// plain read locks. There are two exceptions. A <see cref="CoordinatorSession"/> has no second session, so the
-    /// request waits until that session's own readers have released the lock. With
-    /// <see cref="AcquireOptions.RefusesDeadlock"/>, the client uses its main session, because deadlocks are detected
-    /// per session. A request that would wait for the client's own readers is then rejected.</para>
+    /// never rejected because of another reader's upgrade. The upgrade waits for the other readers to release the lock,
+    /// and takes precedence over all other waiters.</para>
+    /// <para>A session can hold a lock only once. The client therefore holds upgradeable read locks in a second
+    /// session, separate from its plain read locks. There are two exceptions. First, a <see cref="CoordinatorSession"/>
+    /// has no second session, so the request waits until that session's own readers have released the lock. Second, if
+    /// <see cref="AcquireOptions.RefusesDeadlock"/> is set, the client uses its main session, because deadlocks are
+    /// detected per session. In that case, the request is rejected if it would wait for the client's own
+    /// readers.</para>
     /// </remarks>
     /// <exception cref="CoordinatorException">
-    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster's upgrade
-    /// to the required feature level is not confirmed.
+    /// The cluster rejected the request. The code is <see cref="ErrorCode.MemberNotUpgraded"/> if the cluster is not
+    /// yet confirmed to run at the feature level that upgradeable locks require.
     /// </exception>
     /// <inheritdoc cref="CoordinatorLocks.AcquireAsync"/>
     [AsyncMethodBuilder(typeof(CallerTask<>))]

@@ -25,10 +25,11 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// </summary>
     public virtual bool IsShared => Holding is { IsShared: true };
 
-    /// <summary>Converts the read lock to a write lock after all other readers have left.</summary>
+    /// <summary>Converts the read lock to a write lock after all other readers have released the lock.</summary>
     /// <remarks>
-    /// The upgrade takes precedence over all other waiters. It changes <see cref="HoldingHandle.FencingToken"/>, so
-    /// read the token again afterward. If the upgrade fails, the read lock remains held.
+    /// The upgrade takes precedence over all other waiters. The upgrade changes
+    /// <see cref="HoldingHandle.FencingToken"/>, so read the token again afterward. If the upgrade fails, the read lock
+    /// remains held.
     /// </remarks>
     /// <param name="wait">The maximum time to wait, as described for <see cref="AcquireOptions.Wait"/>.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
@@ -36,9 +37,10 @@ public class ReaderWriterLockHandle : HoldingHandle
     /// <exception cref="LockNotAcquiredException">The wait timed out. The read lock is still held.</exception>
     /// <exception cref="CoordinatorException">
     /// The code is <see cref="ErrorCode.UpgradeInProgress"/> if another reader is upgrading or has the right to
-    /// upgrade. That reader would wait for this lock forever, so release it. An upgradeable read lock never gets this
-    /// error. The code is <see cref="ErrorCode.LockNotHeld"/> or <see cref="ErrorCode.SessionNotFound"/> if the lock is
-    /// lost, and <see cref="ErrorCode.LockAlreadyHeld"/> if it is already a write lock.
+    /// upgrade. In that case, release your read lock, or the other reader's upgrade waits forever. An upgradeable read
+    /// lock never gets this error. The code is <see cref="ErrorCode.LockNotHeld"/> or
+    /// <see cref="ErrorCode.SessionNotFound"/> if the lock is lost, and <see cref="ErrorCode.LockAlreadyHeld"/> if the
+    /// lock is already a write lock.
     /// </exception>
     [AsyncMethodBuilder(typeof(CallerTask))]
     public virtual async Task UpgradeAsync(TimeSpan wait, CancellationToken cancellationToken = default)

@@ -41,13 +41,13 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public TimeSpan WaitEnd { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The time at which the client cancels the wait itself if the server has not reported its timeout.
+    /// The time at which the client cancels this request if the server has not yet reported that the wait timed out.
     /// </summary>
     public TimeSpan CancelAt { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The time at which the wait counts as long. The client then checks once for a possible deadlock and logs what it
-    /// finds.
+    /// The time at which the client considers this request to have waited unusually long. The client then checks once
+    /// for a possible deadlock and logs the result.
     /// </summary>
     public TimeSpan IsLongAt { get; set; } = TimeSpan.MaxValue;
 
@@ -72,8 +72,9 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public TimeSpan ArrivedAt { get; set; }
 
     /// <summary>
-    /// The time at which a request for several locks next lets other waiters pass it (yields). For a request that
-    /// cannot wait at the server, the time of its next attempt without waiting (see <see cref="IsProbe"/>).
+    /// The next time at which this request lets other waiters go first, if it is a request for several locks. If the
+    /// request cannot wait at the server (see <see cref="IsProbe"/>), this is instead the time of its next single
+    /// attempt to acquire the resource.
     /// </summary>
     public TimeSpan YieldAt { get; set; } = TimeSpan.MaxValue;
 
@@ -93,8 +94,8 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public bool IsProbe { get; set; }
 
     /// <summary>
-    /// The node of this request in the list of requests that are waiting for a free slot to wait at the server. It is
-    /// set after an attempt without waiting has failed.
+    /// This request's node in the list of requests that need a wait slot. A wait slot allows a request to wait at the
+    /// server. The node is set after a non-waiting attempt to acquire the resource has failed.
     /// </summary>
     public LinkedListNode<AcquireOperation>? SlotPlace { get; set; }
 
@@ -111,8 +112,8 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public bool IsTrying { get; set; } = wait == TimeSpan.Zero;
 
     /// <summary>
-    /// The sequence number of the first quorum check that starts after this request. A quorum check is a read that
-    /// verifies that the cluster is reachable.
+    /// The sequence number of the first quorum check that starts after this request was made. A quorum check is a read
+    /// that verifies that the cluster is reachable.
     /// </summary>
     public long QuorumCheck { get; set; }
 
@@ -135,8 +136,8 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     public bool IsResolved { get; set; }
 
     /// <summary>
-    /// The response that granted this request, if it arrived while a cancel request that also releases the lock was in
-    /// flight. The response to the cancel request determines the outcome.
+    /// The response that granted the lock, if that response arrived while the client was canceling this request. The
+    /// cancellation also releases a granted lock, so the response to the cancellation determines the outcome.
     /// </summary>
     public CommandResult? Unclaimed { get; set; }
 
@@ -146,7 +147,7 @@ internal sealed class AcquireOperation(AcquireRequest request, TimeSpan wait) : 
     /// </summary>
     public Holding? Unmeasured { get; set; }
 
-    public override bool IsCompletedSoon => IsTry;
+    public override bool ExpectsPromptResponse => IsTry;
 
     public override TimeSpan NextDue
     {

@@ -35,7 +35,10 @@ internal sealed record AcquireRequest
 
     public TimeSpan LockDelay { get; init; }
 
-    /// <summary>The minimum time after the lock is granted during which no other session can acquire it.</summary>
+    /// <summary>
+    /// The minimum hold time. No other session can acquire the lock until this time has elapsed since the lock was
+    /// granted.
+    /// </summary>
     public TimeSpan AtLeast { get; init; }
 
     public string Label { get; init; } = "";
@@ -84,22 +87,22 @@ internal sealed record AcquireRequest
     public ResourceKey KeyOf(int part) => new(Kind, Names[part]);
 
     /// <summary>
-    /// Whether the caller itself might already hold the lock. If so, making it wait for this client's current holders
-    /// could deadlock.
+    /// Whether the caller itself might already hold the lock. Such a caller could deadlock if it had to wait for this
+    /// client's current holders to release the lock.
     /// </summary>
     public bool MayHoldAlready => IsReentrant || !IsConcurrent;
 
     /// <summary>
-    /// Returns whether this request and <paramref name="other"/> can hold the lock together through one grant to the
-    /// session, regardless of which reaches the server first.
+    /// Returns whether this request and <paramref name="other"/> can share the lock while their session holds it only
+    /// once. Sharing must be possible regardless of which request reaches the server first.
     /// </summary>
     public bool CanShareWith(AcquireRequest other) =>
         this is { Names.Count: 1, IsUpgradeable: false } && other is { Names.Count: 1, IsUpgradeable: false }
         && IsShared == other.IsShared && (IsShared || (IsReentrant && other.IsReentrant));
 
     /// <summary>
-    /// Returns whether a lock that was acquired by this request and then cached can be reused for
-    /// <paramref name="other"/>. The labels must match, because other clients continue to see this request's label.
+    /// Returns whether <paramref name="other"/> can reuse the cached lock that this request acquired. The labels of
+    /// both requests must match, because other clients continue to see this request's label.
     /// </summary>
     public bool CanServe(AcquireRequest other) => other.IsKept && other.Label == Label;
 
@@ -119,7 +122,8 @@ internal sealed record AcquireRequest
             Value = Value,
             Upgrade = isUpgrade || IsUpgradeable,
             Upgradeable = IsUpgradeable && !isUpgrade,
-            // The readers of one client share their session's grant, and each reader reenters it.
+            // All readers of one client share the read lock that their session holds, so their requests are
+            // reentrant.
             Reentrant = !isUpgrade && (IsReentrant || (IsShared && !IsUpgradeable)),
             Concurrent = IsConcurrent,
             Kept = IsKept,

@@ -65,8 +65,9 @@ internal abstract record ClientEffect
     public sealed record Completed(object Caller, Completion Completion) : ClientEffect;
 
     /// <summary>
-    /// Reports that the client has started or finished revoking an abandoned write (safety rule 30). If the client has
-    /// a second state machine for the same group, that machine must also delay its requests until the revocation ends.
+    /// Reports that the client has started or finished revoking an abandoned write, so that the write cannot be applied
+    /// later (safety rule 30). If the client has a second state machine for the same Raft group, that machine must also
+    /// delay its requests until the revocation ends.
     /// </summary>
     public sealed record RevocationChanged(RevokeOperation Revocation, bool IsOpen) : ClientEffect;
 

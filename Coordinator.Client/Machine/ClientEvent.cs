@@ -14,7 +14,7 @@ internal abstract record ClientEvent
     /// <summary>
     /// The endpoint now belongs to a different cluster, either a restored cluster or an unrelated one.
     /// </summary>
-    public sealed record ClusterChangeCheck(string Endpoint, string ClusterId, string Former) : ClientEvent;
+    public sealed record ClusterChanged(string Endpoint, string ClusterId, string Former) : ClientEvent;
 
     /// <summary>A connection failed or could not be opened. The client reconnects when it needs a connection.</summary>
     /// <param name="IsRepeated">Whether all endpoints have been tried since the last successful response.</param>

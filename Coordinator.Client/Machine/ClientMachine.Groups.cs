@@ -28,8 +28,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Returns all operations in submission order. It is called when the server's first Welcome frame arrives, so none
-    /// of the operations has been sent yet.
+    /// Returns all operations in submission order. This method is called when the server's first <c>Welcome</c> frame
+    /// arrives. At that point, none of the operations has been sent.
     /// </summary>
     private Operation[] NeverSent() =>
     [
@@ -41,7 +41,7 @@ internal sealed partial class ClientMachine
 
     private void ForgetFormer(string former)
     {
-        _effects.Log(new ClientEvent.ClusterChangeCheck(_link.Endpoint, _cluster.Id, former));
+        _effects.Log(new ClientEvent.ClusterChanged(_link.Endpoint, _cluster.Id, former));
         foreach (QueryOperation query in _open.All.OfType<QueryOperation>())
             query.Query.SeenIndex = 0;
         _streams.EndForeign();

@@ -81,18 +81,18 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Whether an open operation prevents the client from switching its connection to the leader. After a switch, a
-    /// watch would have to be replayed, a long-waiting acquire request could lose its queue position, and a request
-    /// that is not idempotent would get a different response.
+    /// Whether an open operation prevents the client from switching its connection to the leader. A switch would affect
+    /// three kinds of operations. A watch would have to be replayed. A long-waiting acquire request could lose its
+    /// queue position. A non-idempotent request would get a different response when it is resent.
     /// </summary>
     private bool MustKeepConnection => _open.All.Any(operation =>
         operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
         || (operation is AcquireOperation { FirstSent: { } sent } && _clock.Monotonic - sent.Monotonic > TimeSpan.FromSeconds(1)));
 
     /// <summary>
-    /// Switches to the new connection to the leader once no transaction is in flight on the old connection. The cluster
-    /// returns the results of a transaction's steps only once, so a transaction that is resent on the new connection
-    /// would not get them (safety rule 14).
+    /// Switches to the new connection, which leads directly to the leader, as soon as the old connection has no
+    /// transaction in flight. The cluster returns the results of a transaction's steps only once. Those results would
+    /// be lost if the transaction were resent on the new connection (safety rule 14).
     /// </summary>
     private void ContinueMove()
     {

@@ -32,8 +32,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Releases a lock or lease whose handle was garbage-collected without being disposed. Its LostToken is canceled
-    /// first, in case work is still running under it.
+    /// Releases a lock or lease whose handle was garbage-collected without being disposed. The handle's
+    /// <c>LostToken</c> is canceled first, in case running work still relies on the lock or lease.
     /// </summary>
     public void Forget(object subject, ClientInstant now)
     {
@@ -69,8 +69,9 @@ internal sealed partial class ClientMachine
     /// </summary>
     private void GiveUp(Session session, string reason)
     {
-        // If any lock has a lock delay, let the session expire instead of closing it. The delay exists for this kind of
-        // loss, and it applies only when a session expires.
+        // If any lock has a lock delay, let the session expire instead of closing it. A lock delay keeps other
+        // clients from acquiring a lock right after its holder has lost it, but the cluster applies the delay only when
+        // a session expires.
         bool isToExpire = session.Holdings.Any(holding => holding.Request.LockDelay > TimeSpan.Zero);
         LoseAndEnd(session, reason, isToExpire);
     }
@@ -128,8 +129,8 @@ internal sealed partial class ClientMachine
     private void Lose(Session session, string reason, bool isOverInLog = true)
     {
         bool wasAlive = session.IsAlive;
-        // A session that was replaced by a newer one and holds no more locks is not needed, so its end is not logged as
-        // a loss.
+        // Do not log the end of an unneeded session as a loss. A session is unneeded if it holds no locks and a
+        // newer session has replaced it.
         bool isWanted = IsStopping || !session.IsNeeded;
         _sessions.End(session);
         if (!wasAlive)
@@ -142,8 +143,8 @@ internal sealed partial class ClientMachine
                 continue;
             if (!isOverInLog && command is RevokeOperation or ReleaseOperation { Holding.Result: not null })
                 continue;
-            // Keep this delayed release open so that it is still sent. Otherwise, if the session is left to expire, the
-            // lock would stay held until the expiry.
+            // Keep this delayed release request open so that it is still sent. Otherwise, the lock could stay held
+            // until the session expires in the cluster.
             if (!isOverInLog && command is ReleaseOperation && _open.IsHeld(command))
             {
                 _callers.Complete(command, new Completion.Released());

@@ -5,8 +5,8 @@ namespace Coordinator.Client.Machine;
 /// <summary>Handles transient rejections, permanent rejections and protocol failures from servers.</summary>
 internal sealed partial class ClientMachine
 {
-    // The number of waiting acquire requests at which a connection might be full. Older servers accept only 1,024 open
-    // requests per connection, including waiting ones.
+    // A connection might have reached the server's request limit if at least this many acquire requests are waiting
+    // on it. Older servers accept only 1,024 open requests per connection, including waiting requests.
     private const int MinCrowdingWaits = 900;
 
     private void OnTransientRejection(Operation operation, ErrorCode code, string message, string leaderHint)
@@ -32,10 +32,10 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Frees one of the connection's request slots on an overloaded server. If waiting acquire requests fill the
-    /// connection, the server might be rejecting the very release that they are waiting for. The client therefore
-    /// abandons the newest waiting request on this connection. That request keeps its position in the lock's queue and
-    /// is resent shortly afterward.
+    /// Makes room for one more request on the connection to an overloaded server. If waiting acquire requests use up
+    /// the connection's request limit, the server might reject the release request that would unblock them. The client
+    /// therefore abandons the newest waiting request on this connection. The abandoned request keeps its position in
+    /// the lock's queue and is resent shortly afterward.
     /// </summary>
     private void AbandonNewestWait()
     {
@@ -53,8 +53,8 @@ internal sealed partial class ClientMachine
 
     /// <summary>
     /// Handles a command that was rejected because the cluster already stores the maximum number of results for the
-    /// session. The retry acknowledges all responses that the client has received since, which lets the cluster discard
-    /// their results.
+    /// session. When the client retries the command, it acknowledges all responses that it has received in the
+    /// meantime. The cluster can then discard the acknowledged results.
     /// </summary>
     private void OnFullTable(CommandOperation command)
     {
@@ -68,10 +68,10 @@ internal sealed partial class ClientMachine
             command.Frame.Command.AnsweredBelow = answeredBelow;
             return;
         }
-        // No more results can be acknowledged, because all stored results are newer than the oldest open request. The
-        // cluster cannot accept that request, however late it arrives, until the client acknowledges a higher ID. The
-        // oldest request is therefore reissued under a new ID, or dropped if it is an acquire request that is being
-        // canceled.
+        // The client cannot acknowledge any more results, because all stored results are newer than the oldest open
+        // request. Until the client acknowledges a higher ID, the cluster rejects every copy of that request, including
+        // delayed copies. The client therefore reissues the request under a new ID. An acquire request that is being
+        // canceled is dropped instead.
         if (command is CancelOperation { Acquire: { IsResolved: false, Slot: { } slot } } cancel && slot.RequestId == answeredBelow)
             _holdings.OnCancelResponse(cancel, new CommandResult { Outcome = Outcome.Cancelled });
         else if (command.Slot.RequestId != answeredBelow)
@@ -135,8 +135,8 @@ internal sealed partial class ClientMachine
 
     /// <summary>
     /// Fails the writes whose frames exceed the request size limit. An older server counts the frame overhead against
-    /// the limit, and closes the connection without identifying the oversized frame. Resending that frame would close
-    /// every new connection too, until the session expires.
+    /// the limit, and closes the connection without identifying the oversized frame. If the client kept resending that
+    /// frame, the server would close every new connection until the session expired.
     /// </summary>
     private void RejectTooLarge(Failure failure)
     {

@@ -24,7 +24,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Cancels a call. The caller is completed immediately, and a request that was sent is withdrawn in the background.
+    /// Cancels a call. The caller's task completes immediately. If the request was already sent, the client withdraws
+    /// it in the background.
     /// </summary>
     public void Cancel(Operation operation, ClientInstant now)
     {
@@ -38,8 +39,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Fails an operation that has not been sent yet, because the cluster would reject it. Streams and releases are not
-    /// failed and continue to retry.
+    /// Fails an unsent operation that the cluster would reject. Stream and release operations are exempt and continue
+    /// to retry.
     /// </summary>
     public void Reject(Operation operation, ErrorCode code, string message, ClientInstant now)
     {
@@ -59,8 +60,8 @@ internal sealed partial class ClientMachine
     public void GiveUp(Operation operation, string reason, ClientInstant now)
     {
         Advance(now);
-        // The caller might have been transferred to another release operation for the same handle. That operation was
-        // either started by the client itself or releases another of the handle's locks.
+        // The caller might now be waiting on another release operation for the same handle. That can be a release that
+        // the client started automatically, or the release of another lock of the handle.
         if (operation is ReleaseOperation { Caller: null } passed)
             operation = passed.Holding.Releasing.Find(release => release.Caller is not null) ?? operation;
         if (operation.Caller is not null)

@@ -115,9 +115,9 @@ internal sealed partial class ClientMachine
                     new Completion.OutcomeUnknown("The cluster no longer stores the result of the write. The write may or may not have been applied."));
                 _open.Close(command);
                 break;
-            // A server asks the application instances to validate a settings change before it passes the change to the
-            // Raft group. A rejection of a resent write therefore does not show whether the group applied an earlier
-            // attempt.
+            // The application instances did not approve this resent settings change. The server requests their
+            // approval before it passes a change to the Raft group, so this rejection does not show whether the group
+            // applied an earlier attempt.
             case WriteOperation { Sends: > 1 } when result.Error is ErrorCode.ReleaseNotChecked or ErrorCode.ReleaseRefused:
                 _callers.Complete(command, new Completion.OutcomeUnknown(
                     "The instances that use these settings did not approve the resent change. An earlier attempt may have been applied."));
@@ -203,8 +203,8 @@ internal sealed partial class ClientMachine
             OnTransientRejection(query, response.Error, response.Message, response.LeaderHint);
             return;
         }
-        // A successful quorum check does not mean that the server would now accept the other requests that it rejected,
-        // so it does not count as a normal successful response.
+        // Do not count a successful quorum check as a normal successful response. The server might still reject the
+        // other requests that it rejected earlier.
         if (_quorum.IsQuorumCheck(query))
         {
             _quorum.OnQuorumCheckCompleted(_open.All.Any(operation => operation is StreamOperation));

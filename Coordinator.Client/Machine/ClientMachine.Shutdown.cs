@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles the shutdown of the client. The application's lock holders are notified first, and the client then tries for
-/// a limited time to close its sessions in the cluster.
+/// Handles the shutdown of the client. The client first notifies the application's lock holders. It then tries for a
+/// limited time to close its sessions in the cluster.
 /// </summary>
 internal sealed partial class ClientMachine
 {
@@ -63,8 +63,8 @@ internal sealed partial class ClientMachine
             foreach (Holding other in session.Holdings.Where(holding => !holding.IsLeftToExpire).ToArray())
                 _holdings.Lose(other, Reason, isOverInLog: false);
         }
-        // Notify the application's lock holders before closing the session in the cluster, so that no other client gets
-        // a lock that they still believe they hold.
+        // Notify the application's lock holders before closing the session in the cluster. Otherwise, another client
+        // could acquire a lock while the application still believes that it holds the lock.
         LoseAndEnd(session, Reason, isToExpire);
     }
 

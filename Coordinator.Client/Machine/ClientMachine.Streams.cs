@@ -8,8 +8,9 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class ClientMachine
 {
     /// <summary>
-    /// The maximum number of attempts to resume a stream that is rejected by a quota. Together, the attempts take
-    /// longer than a server needs to detect the lost connection that still counts against the quota.
+    /// The maximum number of attempts to resume a stream after a quota rejection. A stream on a lost connection counts
+    /// against the quota until the server detects the loss. The attempts together last longer than that detection
+    /// takes.
     /// </summary>
     private const int MaxResumes = 20;
 

@@ -61,8 +61,8 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Handles the start or end of a revocation of an abandoned write in another state machine of the same client. This
-    /// machine delays its later requests while the revocation is in progress.
+    /// Handles a notification that another state machine of this client has started or finished revoking an abandoned
+    /// write. This state machine delays its later requests until the revocation finishes.
     /// </summary>
     public void OnForeignRevocation(ClientEffect.RevocationChanged change, ClientInstant now)
     {

@@ -13,5 +13,5 @@ internal sealed class ClusterOperation(ClusterRequest request) : Operation
     public bool IsChange => Request.RequestCase is not (ClusterRequest.RequestOneofCase.Describe
         or ClusterRequest.RequestOneofCase.ReportInstance or ClusterRequest.RequestOneofCase.FindInstances);
 
-    public override bool IsCompletedSoon => !IsChange;
+    public override bool ExpectsPromptResponse => !IsChange;
 }

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Determines whether a long-waiting acquire request is part of a deadlock that involves its own client. The search
-/// sends one query at a time to the cluster. It starts with the sessions that wait for this client's locks and
-/// continues with the sessions that wait for those sessions. Invariant: the number of queries is bounded.
+/// Determines whether a long-waiting acquire request is part of a deadlock that involves this client. The search sends
+/// one query at a time to the cluster. It first finds the sessions that wait for this client's locks, and then follows
+/// the chain of waiting sessions. Invariant: the number of queries is bounded.
 /// </summary>
 internal sealed class CycleSearch(AcquireOperation acquire)
 {
@@ -95,9 +95,9 @@ internal sealed class CycleSearch(AcquireOperation acquire)
         }
     }
 
-    /// <summary>One link in a chain of sessions that wait for each other.</summary>
+    /// <summary>One link in a chain of waiting sessions.</summary>
     /// <param name="Behind">
-    /// The link for the session that this session waits for, or <see langword="null"/> if it waits for this client.
+    /// The link of the session that blocks this session, or <see langword="null"/> if this client blocks this session.
     /// </param>
     private sealed record Step(long Session, string Name, Step? Behind)
     {

@@ -20,7 +20,7 @@ internal static class ErrorRules
     /// Returns whether retries will continue to fail until the request, a permission or the session changes. Other
     /// errors resolve over time, or when capacity is freed or a token is renewed.
     /// </summary>
-    public static bool NeverExpires(ErrorCode code) =>
+    public static bool IsPermanent(ErrorCode code) =>
         code is (> ErrorCode.Ok and < ErrorCode.Unauthenticated) or ErrorCode.PermissionDenied or ErrorCode.SessionNotFound or ErrorCode.SpansGroups;
 
     /// <summary>

@@ -9,11 +9,12 @@ namespace Coordinator.Client.Machine;
 /// </summary>
 internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
 {
-    // If a lock is granted within 1/PromptGrantParts of its maximum hold time, the client counts the hold time from the
-    // moment it sent the request.
+    // The divisor that defines a prompt grant. A grant is prompt if it arrives within the maximum hold time divided by
+    // this value. For a prompt grant, the client counts the hold time from when the request was sent.
     private const int PromptGrantParts = 10;
 
-    // The timers of the locks that have a maximum hold time, either their own or that of the lock that they reentered.
+    // The timers of the locks that have a maximum hold time. A reentered lock can inherit that time from the original
+    // grant.
     private readonly TimerHeap<Holding> _timers = new();
 
     public TimeSpan NextDue => _timers.NextDue;
@@ -30,15 +31,15 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         maxHold > TimeSpan.Zero && clock.Now.Since(sent) > maxHold / PromptGrantParts;
 
     /// <summary>
-    /// Returns whether at least half of the maximum hold time remains when it is counted from the moment the request
-    /// was sent. Querying the exact remaining time takes two more round trips. That query either completes within the
-    /// remaining half, or would leave the caller with less than half anyway.
+    /// Returns whether at least half of the maximum hold time remains, counted from when the request was sent. If so,
+    /// the caller need not wait two more round trips for the exact remaining time. Either the query for that time
+    /// completes within the remaining half, or waiting for the query would leave the caller less than half anyway.
     /// </summary>
     public bool IsHalfLeft(ClientInstant sent, TimeSpan maxHold) => clock.Now.Since(sent) <= options.HoldValidity(maxHold) / 2;
 
     /// <summary>
-    /// Updates a lock's deadline with the remaining hold time that the cluster reported. A deadline that the caller
-    /// already knows is also guaranteed, so it is never moved to an earlier time.
+    /// Updates a lock's deadline from the remaining hold time that the cluster reported. If the caller has already been
+    /// given a later deadline, that deadline is kept, because it is still guaranteed.
     /// </summary>
     public void SetMeasured(Holding holding, ClientInstant from, TimeSpan remaining)
     {
@@ -104,9 +105,9 @@ internal sealed class HoldDeadlines(MachineOptions options, MachineClock clock)
         if (holding.Lifetime is { } lifetime)
         {
             due = Earlier(due, clock.Monotonic + lifetime.LossDueIn(clock.Now));
-            // Use the time at which the wall clock jump was seen, not the current time. Another thread might have seen
-            // the jump slightly after the state machine's current time, and a timer for the current time would then
-            // fire in an endless loop.
+            // Set the timer to the time at which the wall clock jump was detected, not to the current time. Another
+            // thread might have recorded a detection time slightly later than the state machine's current time. A timer
+            // set to the current time would then fire in an endless loop.
             if (holding.MeasuredAt < lifetime.JumpSeenAt)
                 due = Earlier(due, lifetime.JumpSeenAt);
         }

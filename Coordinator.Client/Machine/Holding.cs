@@ -32,14 +32,14 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     public required long RequestId { get; init; }
 
     /// <summary>
-    /// The position in the client-side queue order (<see cref="AcquireOperation.Arrival"/>) of the request that
-    /// currently uses this lock.
+    /// The arrival sequence number (<see cref="AcquireOperation.Arrival"/>) of the request that currently uses this
+    /// lock. The number determines the order in the client-side queue.
     /// </summary>
     public long Arrival { get; set; }
 
     /// <summary>
-    /// Whether this is a reentry into a lock for which the server tracks no separate deadline, so that it ends with the
-    /// original grant. This is the case below feature level 10.
+    /// Whether this grant is a lock reentry that ends when the original grant ends. This applies below feature level
+    /// 10, where the server tracks no separate deadline for a reentry.
     /// </summary>
     public bool EndsWithGrant { get; set; }
 
@@ -75,15 +75,15 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     public HoldingOperation? Downgrade { get; set; }
 
     /// <summary>
-    /// The period during which the cluster is guaranteed not to revoke the lock, unless its session ends. It is
+    /// The period during which the cluster is guaranteed not to revoke the lock, unless the session ends. The value is
     /// <see langword="null"/> if the lock has no maximum hold time.
     /// </summary>
     public SessionLifetime? Lifetime { get; set; }
 
     /// <summary>
-    /// The monotonic time at which the client releases the lock automatically. This enforces the maximum hold time of a
-    /// reentry when the original grant has a different limit or none. No other session can be granted the lock before
-    /// then.
+    /// The monotonic time at which the client releases the lock automatically. The client uses this time to enforce a
+    /// reentry's maximum hold time when the original grant has a different limit or no limit. No other session can
+    /// acquire the lock before this time.
     /// </summary>
     public TimeSpan ReleaseAt { get; set; } = TimeSpan.MaxValue;
 
@@ -126,7 +126,7 @@ internal sealed class Holding(Session session, AcquireRequest request, IReadOnly
     public bool IsEndUnknown { get; set; }
 
     /// <summary>
-    /// The acquire request that is waiting to receive this lock until the remaining hold time is known, or
+    /// The acquire request that will receive this lock as soon as the remaining hold time is known. The value is
     /// <see langword="null"/> after the lock has been returned to the caller.
     /// </summary>
     public AcquireOperation? Unmeasured { get; set; }

@@ -88,8 +88,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Sends the next waiting requests of a client-side queue to the cluster. It is called after one of this client's
-    /// holders of the lock, or a request for it, has finished or changed.
+    /// Sends the next waiting requests in a client-side queue to the cluster. This method is called whenever one of
+    /// this client's grants or requests for the lock ends or changes.
     /// </summary>
     private void Serve(LocalQueue queue)
     {
@@ -155,8 +155,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Removes a request that is no longer pending at the cluster from its client-side queues. It also frees the
-    /// request's slot in the limit on requests that wait at the server.
+    /// Removes a request from its client-side queues after the request has ended in the cluster. The request then no
+    /// longer counts toward the limit on requests that wait at the server.
     /// </summary>
     public void LeaveQueues(AcquireOperation acquire)
     {
@@ -182,8 +182,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns the time at which an acquire request fails if it cannot reach the cluster. This is the end of the
-    /// request timeout, or shortly after the end of the request's wait time if that comes first.
+    /// Returns the time at which an acquire request fails if the cluster is unreachable. The request fails when the
+    /// request timeout expires or shortly after its wait time ends, whichever comes first.
     /// </summary>
     private TimeSpan UnsentEnd(AcquireOperation acquire)
     {
@@ -229,9 +229,9 @@ internal sealed partial class Holdings
                 BeginCancel(acquire, releaseIfGranted: acquire.Caller is null);
             return;
         }
-        // The leader rejected this retry without logging it, because it runs an older version or has not applied the
-        // feature level upgrade yet. An earlier attempt might still be queued or might have been granted, so cancel the
-        // request.
+        // The leader rejected this retry without writing it to the Raft log. Either the leader runs an older version,
+        // or it has not applied the feature level upgrade yet. Cancel the request, because an earlier attempt might
+        // still be queued or might have been granted.
         if (result.Error is ErrorCode.MemberNotUpgraded or ErrorCode.InvalidRequest && acquire.Sends > 1)
         {
             callers.Complete(acquire, new Completion.Rejected(result.Error, response.Message));
@@ -256,9 +256,9 @@ internal sealed partial class Holdings
             EndCanceled(acquire);
             return;
         }
-        // Send a new acquire request if wait time remains and the failure was incidental. That is the case if this
-        // client did not cause the cancellation, or if the request arrived before this client's own release of the
-        // lock.
+        // Send a new acquire request if wait time remains and a retry can succeed. A retry can succeed in two cases:
+        // the request was canceled but not by this client, or the request reached the cluster before this client's own
+        // release of the lock did.
         bool shouldReacquire = !isEnd && isRepeatable && acquire is { Caller: not null, Cancel: null }
             && (CanWait(acquire) || MetAnotherTry(acquire, result));
         if (shouldReacquire || MakeRoomFor(acquire, result))

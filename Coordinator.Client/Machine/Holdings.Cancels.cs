@@ -35,9 +35,9 @@ internal sealed partial class Holdings
 
     private void BeginCancel(AcquireOperation acquire, bool releaseIfGranted)
     {
-        // Below feature level 9, a cancel request that also releases the lock would release it for this client's other
-        // requests that have reentered it. In that case, cancel without releasing. If the lock was granted, the client
-        // then releases only this request's own hold.
+        // Other requests of this client might have reentered the lock. Below feature level 9, a cancel request that
+        // also releases the lock would release their holds too. In that case, cancel without releasing. If the lock was
+        // granted, the client later releases only this request's hold.
         bool isJoined = acquire is { Joins: null, Upgrades: null, Request.IsCounted: false, Queues: [{ OccupantCount: > 1 }] };
         acquire.Cancel = new CancelOperation(acquire, releaseIfGranted && !isJoined) { Id = open.NewId() };
         open.Add(acquire.Cancel, acquire.Session!);
@@ -48,25 +48,26 @@ internal sealed partial class Holdings
     {
         AcquireOperation acquire = cancel.Acquire;
         // If the cancellation undid an upgrade that was already granted, the read lock keeps the upgrade's fencing
-        // token. That token is also the floor, because no other session held the lock at that point.
+        // token. No other session held the lock at that point, so this token is also the token floor (the lowest token
+        // still held).
         if (result is { Outcome: Outcome.Cancelled, Token: not 0 } && acquire.Upgrades is { } shared)
             shared.Grant = new Grant(result.Token, [result.Token]);
         bool hasOutcome = result.Error == ErrorCode.Ok && result.Outcome != Outcome.None;
         bool isGrant = hasOutcome && result.Outcome == Outcome.Granted && !cancel.ReleaseIfGranted;
         if (acquire.IsResolved)
         {
-            // For a request that was detached from the session's request window, the cluster does not store the result
-            // of a cancellation. NotWaiting can then mean that an earlier attempt of this cancel request already
-            // released the lock.
+            // The cluster does not store the result of a cancellation if the acquire request is no longer among the
+            // session's tracked requests (it is detached). NotWaiting can then mean that an earlier attempt of this
+            // cancel request already released the lock.
             EndUnclaimed(cancel, isFound: hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting));
             return;
         }
         bool isOver = hasOutcome || (acquire.IsDetached && result.Error == ErrorCode.NotWaiting);
         if (!isOver)
         {
-            // The cluster has no record of the acquire request, but the request has no response either. It could still
-            // arrive later and then wait for or hold the lock with no caller. Therefore, resend the acquire request
-            // first, and cancel it afterward.
+            // The cluster has no record of the acquire request, and the client has received no response to it. The
+            // request could still reach the cluster later and acquire or wait for a lock that no caller wants.
+            // Therefore, resend the acquire request first, and then cancel it.
             if (!acquire.IsOnWire && result.Error is ErrorCode.Ok or ErrorCode.NotWaiting)
                 open.Send(acquire);
             open.Reissue(cancel);
@@ -99,9 +100,9 @@ internal sealed partial class Holdings
         AcquireOperation acquire = cancel.Acquire;
         Session session = cancel.Session!;
         open.Close(cancel);
-        // The client received a grant, but the cancel request did not find it, so release it explicitly. This can
-        // happen below feature level 9, where another reader's release can remove the grant's request ID. An upgraded
-        // lock is skipped because its holder releases it.
+        // Release the lock explicitly, because it was granted but the cancel request did not find the grant. This can
+        // happen below feature level 9, where another reader's release can remove the grant's request ID. Skip an
+        // upgraded lock, because its holder releases it.
         if (acquire.Unclaimed is { } grant && !isFound && acquire.Upgrades is null)
         {
             Holding holding = new(session, acquire.Request, []) { RequestId = acquire.Slot!.RequestId };

@@ -9,9 +9,9 @@ namespace Coordinator.Client.Machine;
 internal sealed partial class Holdings
 {
     /// <summary>
-    /// Returns whether a granted lock must not be returned to the caller yet, because a wall clock jump suggests that
-    /// its session might have expired. The client resends the request, which returns the same result, until the state
-    /// of the session is known.
+    /// Returns whether the client must withhold a granted lock from the caller because the session might have expired,
+    /// as suggested by a wall clock jump. Until the state of the session is known, the client resends the request and
+    /// receives the same result each time.
     /// </summary>
     public bool IsInDoubt(CommandOperation command) =>
         command is AcquireOperation { Caller: not null } or CancelOperation { Acquire.Caller: not null }
@@ -68,9 +68,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns whether a new reader joined this session's read lock ahead of another client that is waiting for the
-    /// lock. This client learns about that waiter only from the response. Readers that arrived before the session was
-    /// granted the lock do not count as overtaking.
+    /// Returns whether a new reader overtook another client's waiting request by joining this session's read lock. This
+    /// client learns about the waiting request only from the acquire response. A reader does not count as overtaking if
+    /// it arrived before the session acquired the lock.
     /// </summary>
     private static bool WouldOvertake(AcquireOperation acquire, CommandResult result) =>
         result.Awaited && acquire is { Caller: not null, Request: { IsShared: true, MayHoldAlready: false }, Queues: [var queue] }
@@ -186,9 +186,10 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Queries the cluster for how much of a lock's maximum hold time remains. The client needs this after a long wait,
-    /// because it does not know when the lock was granted, and after a wall clock jump. It first appends a no-op entry
-    /// to the log and then reads the remaining time. At least that much time remained when the no-op was first sent.
+    /// Queries the cluster for a lock's remaining hold time. The query is needed after a wall clock jump. It is also
+    /// needed after a long wait, because the client does not know when the lock was granted. The client first appends a
+    /// no-op entry to the Raft log and then reads the remaining time. At least that much time remained when the no-op
+    /// was first sent.
     /// </summary>
     private void Measure(Holding holding)
     {
@@ -203,9 +204,9 @@ internal sealed partial class Holdings
         open.Close(mark);
         if (holding.Node is null)
             return;
-        // Treat the lock as lost if the cluster no longer knows its request ID, except for a reentry. Below feature
-        // level 9, another reader's release can remove a reentry's request ID while the lock stays held. The query
-        // below then shows whether the session still holds the lock.
+        // Treat the lock as lost if the cluster no longer knows the lock's request ID. Reentries are an exception:
+        // below feature level 9, another reader's release can remove a reentry's request ID while the lock stays held.
+        // For a reentry, the query below shows whether the session still holds the lock.
         if (holding is { Unmeasured: not null, EndsWithGrant: false } && result is not { Error: ErrorCode.Ok, Outcome: Outcome.Granted })
         {
             Lose(holding, "The grant ended before it could be returned to the caller.", isOverInLog: true);

@@ -48,9 +48,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Compares a lock with the server's latest list of the session's locks, to detect a forced release or a release
-    /// request. A newly granted lock is also compared, because no further list might arrive. The list can arrive before
-    /// the response that grants the lock, and a caller can reenter a lock whose release was already requested.
+    /// Checks a lock against the server's latest list of the session's locks, to detect a forced release or a release
+    /// request. A newly granted lock is also checked, because the server might send no further list. For example, the
+    /// list can arrive before the grant response, or a caller can reenter a lock whose release was already requested.
     /// </summary>
     private void Compare(Holding holding)
     {
@@ -60,7 +60,8 @@ internal sealed partial class Holdings
         SessionHolding?[] found = [.. Enumerable.Range(0, holding.Request.Names.Count).Select(part => Find(reported.Holdings, holding, part))];
         if (found.Contains(null))
             Lose(holding, "The cluster ended the grant.", isOverInLog: found.Length == 1);
-        // If the lock has not been returned to its caller yet, the release request is reported when it is returned.
+        // If the caller has not received the lock yet, the client reports the release request later, when the caller
+        // receives the lock.
         else if (holding is { IsReleaseRequested: false, Unmeasured: null } && Array.Find(found, one => one!.ReleaseRequested) is { } asked)
             AskForRelease(holding, asked.ReleaseReason);
     }
@@ -92,9 +93,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Finds the entry for a semaphore grant in the server's list of the session's grants. Grants that were made by the
-    /// same log entry share a fencing token. Below feature level 9, releasing one of them can remove the entry of
-    /// another, so an entry with an unmatched request ID can belong to this grant.
+    /// Finds a semaphore grant in the server's list of the session's grants. Grants from the same Raft log entry share
+    /// a fencing token. Below feature level 9, releasing one such grant can remove another grant's item from the list.
+    /// A list item whose request ID matches no local grant can therefore represent this grant.
     /// </summary>
     private static SessionHolding? FindPermits(SessionHolding[] alike, Holding holding, ResourceKey key)
     {

@@ -50,8 +50,8 @@ internal sealed partial class Holdings
 
     /// <summary>
     /// Delays the next command on a lock until the lock's pending downgrade has completed. The fencing token alone
-    /// cannot enforce this order, because reentries share a token and the cluster also accepts the token from before an
-    /// upgrade.
+    /// cannot enforce this order for two reasons. Reentries share a token, and the cluster still accepts a lock's old
+    /// token after an upgrade.
     /// </summary>
     private void AwaitDowngrade(Holding holding)
     {

@@ -119,8 +119,8 @@ internal sealed partial class Holdings
             callers.Complete(acquire, new Completion.Acquired(kept));
             return true;
         }
-        // Register the request in its queues first, so that releasing the cached locks does not let another waiter pass
-        // it.
+        // Add the request to its queues before releasing the cached locks, so that another waiter cannot overtake the
+        // request.
         foreach (LocalQueue queue in acquire.Queues)
             queue.Acquires.Add(acquire);
         foreach (LocalQueue queue in acquire.Queues)

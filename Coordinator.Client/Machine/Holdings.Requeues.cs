@@ -3,17 +3,17 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Moves acquire requests from the server back to the client-side queues, either because a limit was reached or to let
-/// other callers pass. Invariant: a request moves back only after the replicated log has recorded the end of both the
-/// request and its cancellation (safety rule 16).
+/// Moves acquire requests from the server back to the client-side queues. This happens when a limit is reached or when
+/// other callers must be allowed to go first. Invariant: a request moves back only after the replicated log shows that
+/// both the acquire request and its cancel request have ended (safety rule 16).
 /// </summary>
 internal sealed partial class Holdings
 {
     private bool CanWait(AcquireOperation acquire) => acquire.Caller is not null && acquire.WaitEnd > clock.Monotonic;
 
     /// <summary>
-    /// Returns whether the server rejected the request because of a limit on waiters or reentries, which will have room
-    /// again when other callers finish.
+    /// Returns whether the server rejected the request because the limit on waiters or reentries was reached. A retry
+    /// can succeed after other callers finish.
     /// </summary>
     private static bool IsOverLimit(AcquireOperation acquire, CommandResult result) =>
         result.Error == ErrorCode.TooManyWaiters || (result.Error == ErrorCode.TooManyReentries && !acquire.Request.MayHoldAlready);
@@ -26,8 +26,8 @@ internal sealed partial class Holdings
             ResolveAndRequeue(acquire);
             return;
         }
-        // Retry at the server. Only other clients are using up the limit, so no event in this client shows when there
-        // is room again.
+        // Send the request to the server again. Only other clients count toward the limit, so no local event indicates
+        // when capacity becomes available.
         Reacquire(acquire);
     }
 
@@ -76,9 +76,9 @@ internal sealed partial class Holdings
         ReservationRules.NextYieldUs(acquire.ArrivedAt.Ticks / TimeSpan.TicksPerMicrosecond, clock.Monotonic.Ticks / TimeSpan.TicksPerMicrosecond));
 
     /// <summary>
-    /// Periodically lets other callers pass a request for several locks (safety rule 20). This method also retries a
-    /// request that could not wait at the server because the client's limit on waiting requests was reached. The
-    /// requests that are waiting there might be blocked by this request's caller.
+    /// Periodically lets other callers overtake a multi-lock request (safety rule 20). This method also retries a
+    /// request that was held back because the client had too many requests waiting at the server. Those waiting
+    /// requests might be blocked by the caller of the held-back request.
     /// </summary>
     private void Yield(AcquireOperation acquire)
     {
@@ -94,8 +94,8 @@ internal sealed partial class Holdings
         }
         else if (acquire.IsInLocalQueue)
         {
-            // Reevaluating a queue can examine all of its waiters, so do it only for queues in which this request is
-            // first. A request for several locks that is not first can be passed at any time anyway.
+            // Reevaluate only the queues in which this request is first, because a reevaluation can examine every
+            // waiter. In the other queues, callers can already overtake a multi-lock request at any time.
             Serve([.. acquire.Queues.Where(queue => queue.Waiting.First?.Value == acquire)]);
         }
         // A session can have only one waiting request per lock. This request must therefore be canceled at the server
@@ -106,7 +106,8 @@ internal sealed partial class Holdings
         }
     }
 
-    // Ignore local waiters that need all of this request's locks, because they gain nothing by passing it.
+    // Ignore a local waiter that needs every lock that this request needs. Such a waiter gains nothing by overtaking
+    // this request.
     private static bool BlocksLocalWaiter(AcquireOperation acquire) =>
         acquire.Queues.SelectMany(queue => queue.Waiting).Any(waiter => !acquire.Queues.All(waiter.Queues.Contains));
 }

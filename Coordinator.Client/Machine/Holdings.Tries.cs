@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Handles try-acquire requests (requests that do not wait) for locks that other callers of this client hold or have
-/// requested. Invariant: a try-acquire request that is behind a pending acquire request fails only after the cluster
-/// has responded. An outage is therefore never reported as a held lock.
+/// Handles try-acquire requests, which do not wait, when another caller of this client already holds or has requested
+/// the lock. Invariant: if a try-acquire request is queued behind a pending acquire request, it can fail only after the
+/// cluster has responded. An outage is therefore never reported as a held lock.
 /// </summary>
 internal sealed partial class Holdings
 {
@@ -25,7 +25,8 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Sends a try-acquire request to the cluster or fails it, unless its result depends on another pending request.
+    /// Sends a try-acquire request to the cluster or fails the request locally. Does nothing if the result depends on
+    /// another pending request.
     /// </summary>
     /// <returns>Whether the request was sent or failed.</returns>
     private bool Decide(AcquireOperation acquire)
@@ -60,16 +61,16 @@ internal sealed partial class Holdings
             // first node.
             if (Decide(next))
                 node = queue.Tries.First;
-            // Stop at an undecided request for only this lock. It is waiting for a pending acquire request in this
-            // queue, and the queue is reevaluated when that request ends.
+            // Stop at the first undecided single-lock request. That request depends on a pending acquire request in
+            // this queue, and the queue is reevaluated when the acquire request ends.
             else
                 node = next.Request.Names.Count == 1 ? null : node.Next;
         }
     }
 
     /// <summary>
-    /// Starts a quorum check if the newest try-acquire request needs one, and cancels a running check if no such
-    /// request remains.
+    /// Starts a quorum check if the newest try-acquire request needs one. Cancels the running check if no try-acquire
+    /// requests remain.
     /// </summary>
     private void UpdateQuorumCheck()
     {
@@ -102,9 +103,9 @@ internal sealed partial class Holdings
     }
 
     /// <summary>
-    /// Returns whether the server rejected a try-acquire request only because another try-acquire request of the same
-    /// session was pending, waiting for a cached lock to be released. The rejected request can be resent to share the
-    /// other request's result.
+    /// Returns whether the server rejected a try-acquire request only because the same session already had a pending
+    /// try-acquire request. The pending request was waiting for a cached lock to be released. The rejected request can
+    /// be resent to share the result of the pending request.
     /// </summary>
     private bool MetAnotherTry(AcquireOperation acquire, CommandResult result) =>
         result is { Error: ErrorCode.LockAlreadyHeld, Token: 0 } && acquire is { IsTrying: true, Upgrades: null, Queues: [var queue] }

@@ -14,8 +14,9 @@ internal sealed class KeepAlives(
     private readonly Dictionary<long, (Session Session, ClientInstant Sent)> _asked = [];
 
     /// <summary>
-    /// Returns the time until a session's next keep-alive is due. A keep-alive is due when a third of the session's
-    /// lifetime has passed since the last confirmed one was sent. It is then repeated until one is confirmed.
+    /// Returns the time until a session's next keep-alive is due. The interval is a third of the session's lifetime,
+    /// measured from the send time of the last confirmed keep-alive. Keep-alives are then repeated until the cluster
+    /// confirms one of them.
     /// </summary>
     public static TimeSpan DueIn(Session session, ClientInstant now)
     {

@@ -4,15 +4,15 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Switches a busy client's connection to the server that hosts the leader, because every other server must forward
-/// commands there. The new connection is opened while the old one stays in use. Invariant: a failure of the leader's
-/// server during the switch never loses a request or a session.
+/// Switches a busy client's connection to the server that hosts the leader, because other servers must forward commands
+/// to the leader. The old connection stays in use while the new connection is opened. Invariant: no request or session
+/// is lost if the leader's server fails during the switch.
 /// </summary>
 internal sealed class LeaderMove(MachineOptions options, MachineClock clock, EffectList effects, Backoff backoff, Link link)
 {
     /// <summary>
-    /// The client switches to the leader's server if, within one <see cref="Window"/>, forwarded requests outnumber
-    /// requests that the current server handled itself by at least this amount.
+    /// The threshold for switching to the leader's server. Within one <see cref="Window"/>, the number of forwarded
+    /// requests minus the number of locally handled requests must reach this value.
     /// </summary>
     public const int MinForwarded = 100;
 
@@ -114,7 +114,8 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     }
 
     /// <summary>
-    /// Abandons the switch to the leader's server because it would disrupt an operation that started in the meantime.
+    /// Abandons the switch to the leader's server because switching would disrupt an operation that started after the
+    /// switch began.
     /// </summary>
     public void Decline()
     {

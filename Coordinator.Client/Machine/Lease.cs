@@ -47,8 +47,8 @@ internal sealed class Lease(string name, long id, TimeSpan ttl, bool isRenewed) 
     public TimeSpan RenewalSentAt { get; set; } = TimeSpan.MinValue;
 
     /// <summary>
-    /// Returns the time until the next renewal. Even a manually renewed lease is renewed once after a jump of the wall
-    /// clock, because only a renewal shows whether it is still valid.
+    /// Returns the time until the next renewal. After a wall clock jump, the client renews the lease once even if
+    /// automatic renewal is off, because only a renewal shows whether the lease is still valid.
     /// </summary>
     public TimeSpan RenewalDueIn(ClientInstant now) =>
         RenewalSentAt < Lifetime.JumpSeenAt ? TimeSpan.Zero

@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request to acquire, renew or release a lease. It has no session. Unlike other requests without a session, it is
-/// safe to retry, because an acquire request has a nonce and a renewal or release identifies the lease (safety rule
-/// 15).
+/// A request to acquire, renew or release a lease. Lease requests have no session but, unlike other sessionless
+/// requests, are safe to retry. An acquire request has a nonce, and a renewal or release identifies the lease (safety
+/// rule 15).
 /// </summary>
 internal abstract class LeaseOperation : Operation
 {

@@ -4,8 +4,8 @@ using static Coordinator.Client.Machine.MachineClock;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Manages the client's leases. It acquires them without waiting, renews them automatically if requested, and marks
-/// each one as lost when its deadline passes (safety rule 13).
+/// Manages the client's leases. This class acquires leases without waiting, renews them automatically if requested, and
+/// marks a lease as lost when its deadline passes (safety rule 13).
 /// </summary>
 internal sealed class Leases(MachineOptions options, MachineClock clock, EffectList effects, Callers callers, OpenOperations open)
 {
@@ -22,9 +22,9 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
 
     public void Begin(LeaseOperation operation)
     {
-        // If an automatically renewed lease was lost, the client has already released it or left it to expire, so send
-        // nothing. Any other lease might have been renewed by its ID and still exist after the local deadline, so its
-        // release is always sent.
+        // Send nothing for a lost lease that was renewed automatically, because the client has already released that
+        // lease or left it to expire. Always send the release for other leases. Such a lease might have been renewed by
+        // ID and can still exist after the local deadline.
         if (operation is ReleaseLeaseOperation { Lease: { IsOver: true, IsRenewed: true } })
         {
             callers.Complete(operation, new Completion.Released());
@@ -47,7 +47,8 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     /// </summary>
     public void OnResponse(LeaseOperation operation, CommandAnswer response, CommandResult result)
     {
-        // Do not return a lease that might have expired. Resending the request renews the same lease.
+        // If the response arrived so late that the lease might have expired, resend the request instead of returning
+        // the lease. Resending renews the same lease.
         if (operation is AcquireLeaseOperation { Caller: not null } late && result.Outcome == Outcome.Granted
             && clock.Now.Since(late.LastSent) >= options.Validity(late.Ttl))
         {
@@ -190,8 +191,8 @@ internal sealed class Leases(MachineOptions options, MachineClock clock, EffectL
     }
 
     /// <summary>
-    /// Ends all leases at shutdown, notifying the holders before the cluster. A lease that the client does not renew is
-    /// not released.
+    /// Ends all leases at shutdown. Each holder is notified before its lease is released in the cluster. Only
+    /// automatically renewed leases are released.
     /// </summary>
     public void Stop()
     {

@@ -85,9 +85,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public int CutOffs { get; set; }
 
     /// <summary>
-    /// Whether the latest rejection by a server is recent enough to be reported as the cause of a request timeout, even
-    /// if other requests have succeeded since. The rejection is no longer reported once all endpoints have failed after
-    /// it.
+    /// Whether the latest rejection is recent enough to report as the cause of a request timeout. Later successful
+    /// requests do not affect the result. A rejection stops being recent once connections to all endpoints have
+    /// subsequently failed.
     /// </summary>
     private bool IsRejectionRecent => _rejection is { } rejection && clock.Monotonic - rejection.At <= options.RequestTimeout
         && _failures - rejection.Failures <= options.Endpoints.Count;

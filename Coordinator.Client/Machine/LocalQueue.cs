@@ -1,15 +1,15 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The client-side queue for one resource. A session can hold or wait for a lock only once, so other callers of the
-/// client wait here in order of arrival. The queue's occupants are the client's current holders of the lock and the
-/// requests that were sent to the cluster. Invariant: there are several occupants only if they can share the session's
-/// grant, or if the resource is a semaphore. Semaphore permits that are already held do not count as occupants.
+/// The client-side queue for one resource. A session can have only one grant or pending request per lock, so the
+/// client's other callers wait here in order of arrival. The "occupants" of the queue are this client's lock holders
+/// and the requests already sent to the cluster. Held semaphore permits are not occupants. Invariant: the queue has
+/// several occupants only if they can share the session's grant, or if the resource is a semaphore.
 /// </summary>
 internal sealed class LocalQueue(ResourceKey key)
 {
-    // The server's default limit on the number of waiters for a resource, which is also its limit on reentries into a
-    // lock.
+    // The server's default limit on waiters per resource. The server uses the same limit for the number of times that a
+    // lock can be reentered.
     private const int MaxCapacity = 1024;
 
     private double _capacity = MaxCapacity;
@@ -55,8 +55,8 @@ internal sealed class LocalQueue(ResourceKey key)
     public bool IsInUse => Holdings is not ([] or [{ Unused: not null }]);
 
     /// <summary>
-    /// Whether the client's current holders or pending requests for the lock block every local waiter that is not
-    /// reentering the lock.
+    /// Whether all local waiters are blocked by this client's current holders or pending requests. Waiters that reenter
+    /// the lock are exempt.
     /// </summary>
     public bool IsClosed => IsInUse ? !IsHeldShared : Acquires.Count > 0;
 
@@ -95,30 +95,30 @@ internal sealed class LocalQueue(ResourceKey key)
             return acquire.Request.IsReentrant;
         if (acquire.Request is not { IsShared: true, IsUpgradeable: false })
             return false;
-        // Even if another client was waiting, send a try-acquire request to the cluster, because that client might have
-        // stopped waiting. Send only one at a time, because overlapping requests would block that client.
+        // Send a try-acquire request to the cluster even if another client was waiting, because that client might have
+        // stopped waiting. Send only one try-acquire request at a time, because overlapping requests would block the
+        // other client.
         return acquire.Request.MayHoldAlready || (HasCapacity && (!IsAwaited || (acquire.IsTrying && Acquires.Count == 0)));
     }
 
     /// <summary>
-    /// Returns whether a try-acquire request can pass a waiting request because the two would share the lock.
+    /// Returns whether a try-acquire request can overtake a waiting request because both requests can share the lock.
     /// </summary>
     /// <remarks>
-    /// If only try-acquire requests are ahead of the waiting request, the waiting request goes next. Otherwise,
-    /// overlapping try-acquire requests could starve it.
+    /// Overtaking is not allowed if only try-acquire requests are ahead of the waiting request. This prevents
+    /// overlapping try-acquire requests from starving the waiting request.
     /// </remarks>
     public bool LetsJoin(AcquireOperation acquire, AcquireOperation waiter) =>
         acquire.IsTrying && CanJoin(acquire, waiter) && (IsInUse || Acquires.Exists(other => !other.IsTrying));
 
     /// <summary>
-    /// Returns whether an earlier request of this client conflicts with the try-acquire request
-    /// <paramref name="tried"/>, so that <paramref name="tried"/> fails regardless of how the cluster responds to the
-    /// earlier request.
+    /// Returns whether the try-acquire request <paramref name="tried"/> conflicts with an earlier request of this
+    /// client. If so, <paramref name="tried"/> fails regardless of how the cluster responds to the earlier request.
     /// </summary>
     public bool HasRivalOf(AcquireOperation tried) => Acquires.Concat(Waiting).Any(other =>
         other.Caller is not null && !CanJoin(tried, other)
-        // An earlier try-acquire request counts only if the new request needs at least the same access to the lock.
-        // Only then does the failure of the earlier request imply that the new one fails too.
+        // An earlier try-acquire request is a conflict only if the new request needs equal or stronger access to the
+        // lock. In that case, if the earlier request fails, the new request would fail too.
         && (!other.IsTrying || (other.Request.Names.Count == 1 && (!tried.Request.IsShared || (tried.Request.IsUpgradeable && other.Request.IsShared)))));
 
     /// <summary>

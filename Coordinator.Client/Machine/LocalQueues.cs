@@ -3,10 +3,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The client-side queues, one for each resource that the client holds or requests. A request for several locks waits
-/// in all of their queues, and other requests can pass it under the same rules as at the server (safety rule 20).
+/// The client-side queues, one for each resource that the client holds or requests. A multi-lock request waits in the
+/// queue of each of its locks. Other requests can overtake it under the same rules as at the server (safety rule 20).
 /// Invariant: apart from upgrades, at most <see cref="MachineOptions.OpenRequestsMax"/> acquire requests wait at the
-/// server. Each of them occupies one wait slot.
+/// server. Each of those requests occupies one wait slot.
 /// </summary>
 internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Callers callers, OpenOperations open)
 {
@@ -83,9 +83,9 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
         && acquire.Queues.All(queue => PassesWaiters(queue, acquire));
 
     /// <summary>
-    /// Returns whether other requests can pass <paramref name="waiter"/>, which is the case if it requests several
-    /// locks and is not currently reserving them. If an earlier caller of this client blocks the waiter, any caller can
-    /// pass it, because the client cannot identify which task a request comes from.
+    /// Returns whether other requests can overtake <paramref name="waiter"/>. Only a multi-lock request that is not
+    /// currently reserving its locks can be overtaken. If an earlier caller of this client blocks the waiter, every
+    /// caller can overtake the waiter, because the client cannot identify which task a request comes from.
     /// </summary>
     public bool CanBePassed(AcquireOperation waiter) => waiter.Request.Names.Count > 1
         && (clock.Monotonic - waiter.ArrivedAt < ReservationDelay || waiter.YieldedAt == clock.Monotonic
@@ -153,9 +153,9 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     }
 
     /// <summary>
-    /// Requeues a request for several locks that was canceled at the server to let other callers pass. The request goes
-    /// to the end of each queue. The first request for a single lock moves to the head, so that no other request for
-    /// several locks can block it again.
+    /// Requeues a multi-lock request that was canceled at the server to let other callers go first. The request goes to
+    /// the end of each queue. In each queue, the first single-lock request moves to the head, so that another
+    /// multi-lock request cannot block it again.
     /// </summary>
     public void EnterAfterYield(AcquireOperation acquire)
     {
@@ -182,8 +182,8 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
     }
 
     /// <summary>
-    /// Schedules a query that checks whether another client is still waiting for a lock, because this client's new
-    /// readers are delayed in its favor. The other client can stop waiting without this client being notified.
+    /// Schedules a query that checks whether another client is still waiting for a lock. This client delays its new
+    /// readers while another client waits, but is not notified when the other client stops waiting.
     /// </summary>
     public void LookForWaiters(IReadOnlyList<LocalQueue> queues)
     {
@@ -221,13 +221,13 @@ internal sealed class LocalQueues(MachineOptions options, MachineClock clock, Ca
 
     private static bool IsAdditionalWait(AcquireOperation acquire) => acquire.Request.IsCounted && acquire.Queues[0].Acquires.Count > 0;
 
-    // Additional requests for a semaphore that already has a pending request can use only half of the wait slots, which
-    // leaves the rest for other resources.
+    // If a semaphore already has a pending request, further requests for that semaphore can use only half of the wait
+    // slots. The other half remains available for other resources.
     private bool HasSlotFor(AcquireOperation acquire) => _usedSlots < options.OpenRequestsMax / (IsAdditionalWait(acquire) ? 2 : 1);
 
     private bool PassesWaiters(LocalQueue queue, AcquireOperation acquire) =>
-        // An upgrade or a reentry passes all waiters, because they might be waiting for the lock that its caller
-        // already holds.
+        // Upgrade and reentry requests overtake all waiters, because the waiters might be waiting for the lock that the
+        // requesting caller already holds.
         acquire.Upgrades is not null || (acquire.Request.IsReentrant && queue.Holdings.Count > 0)
         || acquire is { IsTrying: true, Request.IsCounted: true }
         || queue.Waiting.TakeWhile(ahead => ahead != acquire).All(ahead => CanBePassed(ahead) || queue.LetsJoin(acquire, ahead));

@@ -8,8 +8,8 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
 {
     private TimeSpan _wallAhead;
 
-    // The time for which the next timer tick was requested, and the last time that a tick was late, which indicates
-    // that the client was paused.
+    // The time at which the next timer tick is due, and the last time that a tick arrived late. A late tick indicates
+    // that the client process was paused.
     private TimeSpan _tickDue = TimeSpan.MaxValue;
     private TimeSpan _inTimeSince = TimeSpan.MinValue;
 
@@ -24,8 +24,8 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
     public TimeSpan WallCheckDue { get; private set; } = TimeSpan.MinValue;
 
     /// <summary>
-    /// The time until which the client might still be reading data that arrived while it was paused or starved of CPU.
-    /// The server is not considered unresponsive before then.
+    /// The end of the grace period after the client was paused or starved of CPU. During this period, the client might
+    /// still be reading buffered data, so the server is not considered unresponsive.
     /// </summary>
     public TimeSpan ListeningEnd =>
         _inTimeSince == TimeSpan.MinValue ? TimeSpan.MinValue : _inTimeSince + options.MaxSilence;
@@ -43,9 +43,9 @@ internal sealed class MachineClock(MachineOptions options, ClientInstant now)
     public TimeSpan AskForTick(TimeSpan due) => _tickDue = due;
 
     /// <summary>
-    /// Decides whether to check deadlines against the wall clock, on which they can expire earlier than on the
-    /// monotonic clock. The check runs periodically and whenever the two clocks diverge. Checking on every frame would
-    /// be too expensive for a client with thousands of leases.
+    /// Decides whether to check deadlines against the wall clock. A deadline can pass earlier on the wall clock than on
+    /// the monotonic clock. The check runs periodically and whenever the two clocks diverge. Checking on every frame
+    /// would be too expensive for a client with thousands of leases.
     /// </summary>
     /// <returns>Whether to check now. If so, the next check is scheduled.</returns>
     public bool BeginWallCheck()

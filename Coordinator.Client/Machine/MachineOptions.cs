@@ -66,18 +66,18 @@ internal sealed record MachineOptions
         Max(MaxSilence, ExponentialBackoff.GetDelay(MaxSilence, TimeSpan.FromSeconds(5), Math.Min(rounds, 10)));
 
     /// <summary>
-    /// The interval at which the client checks that its server can reach a quorum, if the client otherwise only reads
-    /// that server's local state.
+    /// The interval at which the client checks that its server can reach a quorum. The check is needed only while all
+    /// other requests read just the server's local state.
     /// </summary>
     public static readonly TimeSpan QuorumCheckInterval = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// Returns how long the client waits for a response that shows that its server can reach a quorum, before it
-    /// switches to another server. The client must be able to try every server once within a session's lifetime. After
-    /// that, it waits longer, because reconnecting only adds load if no server has a quorum.
+    /// Returns how long the client waits for proof that its server can reach a quorum before switching to another
+    /// server. The initial timeout lets the client try every server once within a session's lifetime. The timeout then
+    /// grows, because reconnecting only adds load if no server has a quorum.
     /// </summary>
     /// <param name="cutOffs">
-    /// The number of servers that the client has left for this reason since the last response from a quorum.
+    /// The number of times that the client has switched servers for lack of a quorum since a quorum last responded.
     /// </param>
     public TimeSpan MaxQuorumSilence(int cutOffs)
     {
@@ -122,7 +122,8 @@ internal sealed record MachineOptions
         Min(Max(SessionTtl / 20, TimeSpan.FromMilliseconds(25)), TimeSpan.FromMilliseconds(500));
 
     /// <summary>
-    /// The time that the cluster has to confirm a session or grant whose deadline has passed only on the wall clock.
+    /// The time allowed for the cluster to confirm a session or grant whose deadline has passed on the wall clock but
+    /// not on the monotonic clock.
     /// </summary>
     public TimeSpan MaxResponse => Min(SessionTtl / 4, TimeSpan.FromSeconds(1));
 

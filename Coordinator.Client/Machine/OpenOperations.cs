@@ -142,8 +142,8 @@ internal sealed class OpenOperations(
         operation.LastSent = clock.Now;
         operation.RetryAt = TimeSpan.MaxValue;
         operation.OverdueAt =
-            operation.IsCompletedSoon ? clock.Monotonic + options.RequestTimeout : TimeSpan.MaxValue;
-        if (operation.IsCompletedSoon)
+            operation.ExpectsPromptResponse ? clock.Monotonic + options.RequestTimeout : TimeSpan.MaxValue;
+        if (operation.ExpectsPromptResponse)
             link.Expect();
         if (operation is StreamOperation)
             quorum.OnLocalRead();
@@ -163,8 +163,8 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Delays operations that are added later until the operation <paramref name="owner"/> is closed or
-    /// <see cref="RemoveBarrier"/> is called for it.
+    /// Adds a barrier that delays all subsequently added operations. The barrier is removed when the operation
+    /// <paramref name="owner"/> is closed or is passed to <see cref="RemoveBarrier"/>.
     /// </summary>
     public void AddBarrier(object owner) => _sendQueue.AddBarrier(owner);
 
@@ -239,8 +239,8 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Closes an operation whose outcome is unknown. If it is a command that was sent, the command is also revoked,
-    /// because it might still be in transit.
+    /// Closes an operation whose outcome is unknown. A command that was already sent is also revoked, because the
+    /// command might still be in transit.
     /// </summary>
     public void CloseInDoubt(Operation operation)
     {
@@ -276,7 +276,7 @@ internal sealed class OpenOperations(
     public void OffWire(Operation operation)
     {
         operation.IsOnWire = false;
-        if (operation.IsCompletedSoon)
+        if (operation.ExpectsPromptResponse)
             link.Unexpect();
     }
 
@@ -315,7 +315,7 @@ internal sealed class OpenOperations(
         Dequeue(command);
         if (command.Session is not { } session)
             return;
-        // Do not acknowledge an acquire request's ID while its cancel request is open, because the cancel request still
+        // Do not acknowledge an acquire request's ID while a request to cancel it is open. The cancel request still
         // needs the result that the cluster stores for that ID.
         command.Slot!.IsClosed |= command is not AcquireOperation { IsResolved: true, Cancel: not null };
         command.Session = null;
@@ -323,9 +323,9 @@ internal sealed class OpenOperations(
     }
 
     /// <summary>
-    /// Prepares a stream request each time it is sent. The request gets a new correlation ID, so that responses to an
-    /// earlier send are ignored, and it resumes after the last events received. The caller must reset the stream's
-    /// timer, because timers are ordered by ID.
+    /// Prepares a stream request before each send. The request gets a new correlation ID, so that responses to earlier
+    /// sends are ignored. The stream resumes after the last received event. The caller must reset the stream's timer,
+    /// because timers are ordered by ID.
     /// </summary>
     private void Renew(StreamOperation stream)
     {

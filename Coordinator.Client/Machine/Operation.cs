@@ -3,7 +3,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// A request in progress. Invariant: its frame is created once per request ID and resent unchanged, apart from the
+/// A request in progress. Invariant: the request's frame is created once per request ID. A resend changes only the
 /// field that acknowledges earlier responses. The cluster therefore always recognizes a resend as the same request
 /// (safety rule 14).
 /// </summary>
@@ -13,8 +13,8 @@ internal abstract class Operation : ITimed
     public long Id { get; set; }
 
     /// <summary>
-    /// The object that identifies the waiting caller to the client loop, or <see langword="null"/> if the caller has
-    /// been completed or the operation is internal.
+    /// The object that the client loop uses to identify the waiting caller. The value is <see langword="null"/> if the
+    /// caller has already received a result or the operation is internal.
     /// </summary>
     public object? Caller { get; set; }
 
@@ -76,7 +76,7 @@ internal abstract class Operation : ITimed
     /// Whether a prompt response is expected. It is <see langword="false"/> for watches and for acquire requests that
     /// wait for a lock.
     /// </summary>
-    public virtual bool IsCompletedSoon => true;
+    public virtual bool ExpectsPromptResponse => true;
 
     /// <summary>
     /// Whether the operation is exempt from the limit on open requests. Releases are exempt because other callers wait
@@ -117,7 +117,7 @@ internal sealed class QueryOperation(Query query) : Operation
     /// </summary>
     public bool IsQuorumCheck { get; init; }
 
-    public override bool IsCompletedSoon => !IsQuorumCheck;
+    public override bool ExpectsPromptResponse => !IsQuorumCheck;
 
     public override bool BypassesRequestLimit => IsProbe;
 
@@ -169,8 +169,8 @@ internal sealed class WriteOperation(Command command) : CommandOperation
     public Command.OperationOneofCase Kind => command.OperationCase;
 
     /// <summary>
-    /// Whether the command can bind keys to its session or register the session for a job. Both last only as long as
-    /// the session.
+    /// Whether the command can bind keys to its session or register the session for a job. Bound keys and job
+    /// registrations last only as long as the session.
     /// </summary>
     public bool BindsKeys { get; } = command.PutConfig is { BindSession: true } || command.PutJob is { Once: false }
         || (command.Transaction is { } transaction
@@ -180,9 +180,9 @@ internal sealed class WriteOperation(Command command) : CommandOperation
 }
 
 /// <summary>
-/// Releases one resource of a grant. The request is retried until it is confirmed or its session ends. If it also
-/// reports the result of a job run, it is retried even after the client considers the session lost, until the cluster
-/// has ended the session.
+/// A request to release one of the resources in a grant. The request is retried until the cluster confirms it or the
+/// session ends. If the request also reports the result of a job run, retries continue after the client considers the
+/// session lost, until the cluster ends the session.
 /// </summary>
 internal sealed class ReleaseOperation(Holding holding, int part = 0) : CommandOperation
 {
@@ -210,15 +210,15 @@ internal sealed class HoldingOperation(Holding holding, Command command) : Comma
 
     public override bool BypassesRequestLimit => true;
 
-    // Create a downgrade command only now, because an upgrade can change the fencing token after the caller has
+    // Create the downgrade command at send time, because an upgrade can change the fencing token after the caller has
     // requested the downgrade.
     public override Command MakeCommand(TimeSpan now) => IsDowngrade ? new() { DowngradeLock = Holding.ToDowngradeLock() } : command.Clone();
 }
 
 /// <summary>
-/// A no-op command that advances the log time before the client reads a lock's remaining hold time. It is sent as a
-/// cancellation of the already granted acquire request, which does not release the lock. After it is applied, the log
-/// time is at least as late as it was when the command was first sent.
+/// A no-op command that advances the replicated log's clock before the client reads a lock's remaining hold time. The
+/// command cancels the acquire request that was already granted, and that cancellation does not release the lock. After
+/// the command is applied, the log's clock has reached at least the time at which the command was first sent.
 /// </summary>
 internal sealed class MarkOperation(Holding holding) : CommandOperation
 {
@@ -250,8 +250,8 @@ internal sealed class CancelOperation(AcquireOperation acquire, bool releaseIfGr
 
 /// <summary>
 /// Finalizes the outcome of a request that the client has abandoned (safety rule 30). If the request has not reached
-/// the log, its ID is marked as used, so that a late copy is rejected. If it is an acquire request that was granted,
-/// the lock is released as unused.
+/// the log, the cluster marks the request ID as used and rejects any copy that arrives later. If the request was
+/// granted a lock, the cluster releases that lock as unused.
 /// </summary>
 internal sealed class RevokeOperation(long requestId) : CommandOperation
 {

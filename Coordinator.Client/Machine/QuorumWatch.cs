@@ -5,13 +5,14 @@ namespace Coordinator.Client.Machine;
 
 /// <summary>
 /// Detects that the connected server cannot reach a quorum. A partitioned server continues to respond, but only with
-/// rejections and increasingly stale data. Keep-alives and dedicated quorum checks both need a quorum. If neither
-/// succeeds for too long, the client switches to another server, regardless of other responses.
+/// rejections and increasingly stale data. Keep-alives and dedicated quorum checks both need a quorum. If no keep-alive
+/// or quorum check succeeds within a timeout, the client switches to another server, even if the current server still
+/// responds to other requests.
 /// </summary>
 internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Backoff backoff, Link link, SessionList sessions)
 {
-    // The time at which the client started to wait for a response that needs a quorum (null if it is not waiting for
-    // one), and how long it waits for that response.
+    // _awaitedSince is the time at which the client started to wait for a response that needs a quorum, or null if the
+    // client is not waiting. _timeout is the maximum duration of that wait.
     private TimeSpan? _awaitedSince;
     private TimeSpan _timeout;
 
@@ -45,13 +46,15 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         _awaitedSince = null;
         _showsOwnState = false;
         _timeout = backoff.Spread(options.MaxQuorumSilence(link.CutOffs));
-        // After leaving a partitioned server, check the new server immediately.
+        // If the client closed the previous connection because that server had no quorum, send a quorum check to the
+        // new server immediately.
         _questionAt = link.CutOffs == 0 ? TimeSpan.MaxValue : clock.Monotonic;
     }
 
     /// <summary>Stops monitoring the current connection.</summary>
     /// <returns>
-    /// The pending quorum check, if any. The caller must close it, or it would make an otherwise idle client reconnect.
+    /// The pending quorum check, if any. The caller must close the check, because an open check would cause an idle
+    /// client to reconnect.
     /// </returns>
     public QueryOperation? End()
     {
@@ -61,7 +64,7 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
         return question;
     }
 
-    /// <summary>Records that a request was sent whose response requires a quorum.</summary>
+    /// <summary>Records that the client sent a request that needs a quorum.</summary>
     public void Expect() => _awaitedSince ??= clock.Monotonic;
 
     public void OnHeard()
@@ -99,7 +102,8 @@ internal sealed class QuorumWatch(MachineOptions options, MachineClock clock, Ba
     public QueryOperation Ask(long id)
     {
         _questionAt = TimeSpan.MaxValue;
-        // Every caller is allowed to make this small read, whether or not the session exists.
+        // The quorum check is a small query for session 1. Every caller has permission to run this query, whether or
+        // not that session exists.
         _question = new QueryOperation(new Query { GetSession = new GetSession { SessionId = 1 } }) { Id = id, IsQuorumCheck = true };
         Expect();
         return _question;

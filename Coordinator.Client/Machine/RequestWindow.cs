@@ -12,21 +12,21 @@ internal sealed class RequestSlot(long requestId, CommandOperation operation)
 }
 
 /// <summary>
-/// Tracks the request IDs of one session whose results the cluster must still store, so that retries return the same
-/// result (safety rule 14). Invariants: IDs count up from 1 and are never reused, and every ID below
-/// <see cref="AnsweredBelow"/> is closed.
+/// Tracks the window of request IDs that are still in use in one session. The cluster must store the results of these
+/// requests, so that a retry returns the same result (safety rule 14). Invariants: IDs count up from 1 and are never
+/// reused, and every ID below <see cref="AnsweredBelow"/> is closed.
 /// </summary>
 /// <remarks>
-/// An acquire request can wait for days, so it does not keep its place in the window. Its slot closes as soon as the
-/// cluster has responded to a later request, and the acquire request is then
-/// <see cref="AcquireOperation.IsDetached">detached</see>. Detaching is safe even if the request has not reached the
-/// log yet. In that case, the cluster rejects it as stale, and the client sends a cancellation to confirm that nothing
-/// is held before it acquires again (safety rule 16).
+/// An acquire request can wait for days, so it must not block the window. Its slot closes as soon as the cluster has
+/// responded to a later request. The acquire request is then <see cref="AcquireOperation.IsDetached">detached</see>.
+/// Detaching is safe even if the request has not reached the Raft log yet. In that case, the cluster rejects the
+/// request as stale. Before acquiring again, the client sends a cancellation to confirm that the request acquired
+/// nothing (safety rule 16).
 /// </remarks>
 internal sealed class RequestWindow
 {
-    // The cluster stores up to 1,024 results per session. The 64 results above this window size are reserved for
-    // requests that are sent even if the window is full, such as releases.
+    // The cluster stores up to 1,024 results per session. The request window uses 960 of those results. The remaining
+    // 64 are reserved for requests that are sent even if the window is full, such as lock releases.
     private const int MaxSize = 960;
 
     private readonly Queue<RequestSlot> _slots = new();
@@ -56,11 +56,12 @@ internal sealed class RequestWindow
         return slot;
     }
 
-    /// <summary>Records that the request has reached the log.</summary>
+    /// <summary>Records that the request has been written to the Raft log.</summary>
     public void OnCompleted(RequestSlot slot) => _highestCompletedId = Math.Max(_highestCompletedId, slot.RequestId);
 
-    // A waiting acquire request leaves the window when a later request has a response. It also leaves when the window
-    // is full, because a window that contains only waiting requests would never get such a response.
+    // A waiting acquire request is removed from the request window when the cluster has responded to a later request.
+    // The acquire request is also removed when the window is full. Otherwise, a window full of waiting requests would
+    // block all later requests.
     private bool CanDetach(RequestSlot slot) =>
         slot.Operation is AcquireOperation { IsTry: false, IsOnWire: true, Cancel: null }
         && (slot.RequestId < _highestCompletedId || _nextId - slot.RequestId >= MaxSize);

@@ -30,7 +30,8 @@ internal sealed class SendQueue
     public bool IsHeld(Operation operation) => _entries.Count > 0 && _nodes.ContainsKey(new Entry(operation, IsBarrier: false));
 
     /// <summary>
-    /// Removes and returns the first delayed operation, or returns null if there is none or a barrier precedes it.
+    /// Removes and returns the first delayed operation. Returns null if no operation is delayed or the first operation
+    /// is still waiting for a barrier.
     /// </summary>
     public Operation? TakeNext()
     {

@@ -61,13 +61,14 @@ internal sealed class Session(byte[] nonce, long correlationId)
     public LinkedList<Holding> Holdings { get; } = new();
 
     /// <summary>
-    /// Whether keys might be bound to the session or jobs might be registered in it. Both must last as long as the
-    /// client, so the session must stay open.
+    /// Whether the session might own session-bound keys or job registrations. These keys and registrations must last as
+    /// long as the client, so the session must stay open.
     /// </summary>
     public bool HasKeys { get; set; }
 
     /// <summary>
-    /// Whether the session was lost locally and must be ended in the cluster after its remaining operations complete.
+    /// Whether the client considers the session lost and must close it in the cluster after the session's remaining
+    /// operations complete.
     /// </summary>
     public bool IsToBeEnded { get; set; }
 
@@ -98,8 +99,8 @@ internal sealed class Session(byte[] nonce, long correlationId)
     public bool IsAlive => Phase is SessionPhase.Open or SessionPhase.Draining;
 
     /// <summary>
-    /// Whether the session is still needed. It is not needed after another session has replaced it and it has no grants
-    /// or keys left.
+    /// Whether the session is still needed. A session is no longer needed if a newer session has replaced it and it has
+    /// no locks, other grants or keys left.
     /// </summary>
     public bool IsNeeded => this is not { Phase: SessionPhase.Draining, Holdings.Count: 0, HasKeys: false };
 

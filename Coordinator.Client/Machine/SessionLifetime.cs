@@ -4,14 +4,14 @@ namespace Coordinator.Client.Machine;
 /// The period in which a session, lease or lock is guaranteed to be valid (safety rule 13). This class is thread-safe.
 /// </summary>
 /// <remarks>
-/// The period lasts for <paramref name="validity"/>, which is the TTL minus the drift margin. It starts when the
-/// confirmed request was sent, not when the response arrived, because the cluster can have processed the request at any
-/// time after it was sent. If only the wall clock shows that the period has ended, either the wall clock was set
-/// forward or the machine was paused and its monotonic clock stopped. The client cannot distinguish these cases, so it
-/// checks with the cluster.
+/// The period lasts for <paramref name="validity"/>, which is the TTL minus the margin for clock drift. The period
+/// starts when the client sent the request, not when the confirmation arrived, because the cluster might have processed
+/// the request immediately. Sometimes the period has ended on the wall clock but not on the monotonic clock. Either the
+/// wall clock was set forward, or the machine was paused and its monotonic clock stopped. The client cannot distinguish
+/// these cases, so it asks the cluster to confirm the validity.
 /// </remarks>
 /// <param name="maxResponse">
-/// The time that the cluster has to respond to that check, measured from when the clock jump was first observed.
+/// How long the client waits for that confirmation after first observing the clock jump.
 /// </param>
 internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, TimeSpan maxResponse)
 {
@@ -50,8 +50,8 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
     public bool IsOver(ClientInstant now) => LossDueIn(now) <= TimeSpan.Zero;
 
     /// <summary>
-    /// Returns whether the deadline has passed only on the wall clock, so that the cluster must confirm whether the
-    /// session, lease or lock is still valid.
+    /// Returns whether the deadline has passed on the wall clock but not on the monotonic clock. In that case, the
+    /// cluster must confirm whether the session, lease or lock is still valid.
     /// </summary>
     public bool IsInDoubt(ClientInstant now) => Remaining(now) <= TimeSpan.Zero && !IsOver(now);
 
@@ -73,7 +73,10 @@ internal sealed class SessionLifetime(ClientInstant start, TimeSpan validity, Ti
         : $"The wall clock jumped forward by {Ahead(now)}, because it was set or the machine was paused.";
 
     /// <summary>Returns the reason why the lifetime has ended.</summary>
-    /// <param name="usually">The reason to return unless only the wall clock has passed the deadline.</param>
+    /// <param name="usually">
+    /// The default reason. A different reason is returned if the deadline has passed on the wall clock but not on the
+    /// monotonic clock.
+    /// </param>
     public string WhyOver(ClientInstant now, string usually) =>
         DescribeJump(now) is { } jump ? $"{jump} The cluster did not respond within {maxResponse}." : usually;
 

@@ -26,7 +26,10 @@ internal sealed class SessionList(MachineOptions options)
 
     public Session? Find(Predicate<Session> isWanted) => _sessions.Find(isWanted);
 
-    /// <summary>Adds a new session to be opened, replacing a current session that was never opened.</summary>
+    /// <summary>
+    /// Adds a new session that is not yet open and makes it the current session. If the previous current session was
+    /// never opened, that session is removed.
+    /// </summary>
     public Session Begin(long correlationId)
     {
         if (Current is { } unopened)
@@ -46,10 +49,10 @@ internal sealed class SessionList(MachineOptions options)
     }
 
     /// <summary>
-    /// Makes the most recently replaced session current again, after a new session could not be opened. A session that
-    /// has reached its limit on locks can still serve every request except acquiring another lock.
+    /// Switches back to the most recently replaced session after a new session could not be opened. Although the
+    /// replaced session has reached its limit on locks, it can still serve every request except acquiring another lock.
     /// </summary>
-    /// <returns>Whether such a session exists.</returns>
+    /// <returns>Whether a replaced session was available.</returns>
     public bool ReturnToFormer()
     {
         Current = _sessions.FindLast(former => former.Phase == SessionPhase.Draining);

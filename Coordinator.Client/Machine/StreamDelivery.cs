@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// Delivers stream items to their consumers. If a consumer falls behind, its watch is suspended until it catches up, so
-/// that it uses no extra client memory or server resources.
+/// Delivers stream items to their consumers. If a consumer falls behind, the client suspends the watch until the
+/// consumer catches up. A suspended watch uses no extra client memory or server resources.
 /// </summary>
 internal sealed class StreamDelivery(MachineOptions options, EffectList effects, Callers callers, OpenOperations open)
 {

@@ -20,8 +20,7 @@ internal abstract record StreamItem(long Bytes)
 
     /// <summary>Changes to the jobs that a session has registered.</summary>
     /// <param name="Lost">
-    /// The names of the jobs that are no longer registered for the session, because its owner is no longer allowed to
-    /// run them.
+    /// The names of the jobs that were unregistered because the session's owner is no longer allowed to run them.
     /// </param>
     public sealed record Jobs(IReadOnlyList<JobInfo> Changed, IReadOnlyList<string> Lost)
         : StreamItem(OverheadBytes + Changed.Sum(job => job.CalculateSize()) + Lost.Sum(name => OverheadBytes + (2 * name.Length)));

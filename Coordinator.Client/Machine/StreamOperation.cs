@@ -10,7 +10,7 @@ namespace Coordinator.Client.Machine;
 internal abstract class StreamOperation : Operation
 {
     /// <summary>Always <see langword="false"/>, because a watch can be idle for days.</summary>
-    public override bool IsCompletedSoon => false;
+    public override bool ExpectsPromptResponse => false;
 
     /// <summary>Whether the cluster has sent at least one successful response for this stream.</summary>
     public bool HasBegun { get; set; }
@@ -60,16 +60,17 @@ internal sealed class ElectionStream(string name) : StreamOperation
 }
 
 /// <summary>
-/// Streams the list of all locks that a session holds, whenever one of them is revoked or its release is requested. The
-/// server resends the list on each new connection, because the list is small and lets the client verify its own state.
+/// Streams the list of all locks that a session holds. The server sends the list whenever a lock is revoked or the
+/// release of a lock is requested. The server also resends the list on each new connection, because the list is small
+/// and lets the client verify its own state.
 /// </summary>
 internal sealed class SessionStream(long sessionId) : StreamOperation
 {
     private long _notice;
 
     /// <summary>
-    /// The session whose locks the state machine compares with each received list, or <see langword="null"/> if the
-    /// lists are delivered to a caller instead.
+    /// The session to check against each received list of locks, or <see langword="null"/> if the state machine
+    /// delivers the lists to a caller instead.
     /// </summary>
     public Session? Session { get; init; }
 

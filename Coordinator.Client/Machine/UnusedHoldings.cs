@@ -1,15 +1,16 @@
 namespace Coordinator.Client.Machine;
 
 /// <summary>
-/// The cached locks that the client still holds after their handles were released. Invariant: the size of the cache is
-/// limited. The limit is lowered when the cluster rejects a request because the client holds too many locks, and it
-/// recovers over time.
+/// A cache of the locks that the client still holds after their handles were released. Invariant: the size of the cache
+/// is limited. The limit is lowered when the cluster rejects a request because the client holds too many locks. The
+/// limit then gradually returns to its original value.
 /// </summary>
 internal sealed class UnusedHoldings(MachineClock clock)
 {
     private const int MaxCount = 256;
 
-    // After the cache size limit was lowered, it grows by one each time this interval passes without another rejection.
+    // A lowered cache size limit grows by one at this interval, as long as the cluster does not reject another request
+    // for holding too many locks.
     private static readonly TimeSpan RoomGrowsAfter = TimeSpan.FromSeconds(10);
 
     // Ordered from least to most recently released.

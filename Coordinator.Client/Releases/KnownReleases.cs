@@ -14,8 +14,8 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     private long _revision;
 
     /// <summary>
-    /// The stored entries of the rollouts that are active for any label. They are saved locally, so that an instance
-    /// can start while the cluster is unavailable.
+    /// The stored entries of the rollouts that are active for a group of labeled instances, regardless of the label.
+    /// The entries are saved locally, so that an application instance can start while the cluster is unavailable.
     /// </summary>
     public IEnumerable<ConfigEntry> Entries => _releases.Values.Where(one => one.Release.State == ReleaseState.Out)
         .Select(one => one.Entry).OrderBy(entry => entry.Key, StringComparer.Ordinal);
@@ -30,22 +30,23 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
         _releases.Values.Where(one => one.Release.State == ReleaseState.Published).Select(one => one.Entry.ModifyRevision).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// Returns whether the known rollouts lag behind the settings while a rollout is active for this instance. Settings
-    /// and rollouts arrive through separate watches, so that rollout might already have ended. Applying an ended
-    /// rollout on top of newer settings would hide part of the next rollout.
+    /// Returns whether a rollout appears active for this instance, but the rollout data is older than the settings.
+    /// Settings and rollouts arrive through separate watches, so the rollout might already have ended. Applying an
+    /// ended rollout on top of newer settings would hide part of the next rollout.
     /// </summary>
     /// <param name="revision">The revision of the settings.</param>
     public bool IsBehind(long revision) => _revision < revision && LiveAt(revision).Count > 0;
 
     /// <summary>
-    /// Returns whether a rollout started or ended after the revision of the settings, so that earlier changes to the
-    /// settings might not have arrived yet. A new rollout must not be applied to settings that lack those changes.
-    /// Likewise, removing a published rollout before its changes arrive would revert the instance to old values.
+    /// Returns whether a rollout started or ended at a revision later than <paramref name="revision"/>. In that case,
+    /// some earlier changes to the settings might not have arrived yet. A new rollout must not be applied to settings
+    /// that lack those changes. Likewise, removing a published rollout before its changes arrive would revert the
+    /// instance to old values.
     /// </summary>
     /// <param name="revision">The revision of the settings.</param>
     /// <param name="isForOthersToo">
-    /// Whether a started rollout counts even if this instance has no labels, because other instances start from the
-    /// copy of the settings that this instance saves.
+    /// Whether to consider started rollouts even if this instance has no labels. This is needed when other instances
+    /// start from this instance's saved copy of the settings.
     /// </param>
     public bool IsAhead(long revision, bool isForOthersToo) => _releases.Values.Any(one => one.Entry.ModifyRevision > revision
         && (labels.Count > 0 ? one.Release.State != ReleaseState.Checking : isForOthersToo && one.Release.State == ReleaseState.Out));
@@ -66,7 +67,8 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     }
 
     /// <summary>
-    /// Applies a snapshot that was read separately from the watch, unless the watch is already further ahead.
+    /// Replaces the known rollouts with a snapshot that was read directly, if the snapshot is newer than the latest
+    /// update from the watch.
     /// </summary>
     public void CatchUp(ConfigSnapshot snapshot)
     {
@@ -89,8 +91,9 @@ internal sealed class KnownReleases(string prefix, IReadOnlyList<string> labels)
     }
 
     /// <summary>
-    /// Returns the rollouts that this instance receives ahead of other instances. A just-published rollout is included
-    /// until the settings themselves arrive, so that the instance does not briefly revert to the old values.
+    /// Returns the rollouts that this instance applies before the other instances receive them. A published rollout
+    /// stays in the list until the updated settings arrive, so that the instance does not briefly revert to the old
+    /// values.
     /// </summary>
     /// <param name="revision">The revision of the settings.</param>
     public IReadOnlyList<LiveRelease> LiveAt(long revision) =>

@@ -19,7 +19,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     public const int MaxChanges = (Limits.TransactionOperationsMax / 2) - 1;
 
     /// <summary>
-    /// The maximum size of a stored rollout, which leaves room for names and for data that the server adds.
+    /// The maximum size of a stored rollout. It is 1,024 bytes below the size limit of a value, to allow for names and
+    /// for data that the server adds.
     /// </summary>
     private const int MaxStoredBytes = Limits.ValueBytesMax - 1024;
     private const int MaxRequestBytes = Limits.RequestBytesMax - (128 * 1024);
@@ -27,13 +28,13 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     private const int MaxDropTries = 100;
 
     /// <summary>
-    /// The time after which the leader's server has received a report from every running application instance.
+    /// How long the leader must collect reports until every running application instance has reported at least once.
     /// </summary>
     private static readonly TimeSpan AllKnownAfter = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// The time to wait for application instances to validate a draft if the server might not know all instances yet.
-    /// The wait is limited to three quarters of the caller's validation timeout.
+    /// The time to wait for application instances to validate a proposed rollout when some instances might not have
+    /// reported to the server yet. The wait is limited to three quarters of the caller's validation timeout.
     /// </summary>
     private static readonly TimeSpan RespondsWithin = TimeSpan.FromSeconds(3);
 
@@ -225,8 +226,9 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
                 throw WasDropped(release);
             InstanceReports reports = await store.FindInstancesAsync(new FindInstances { Prefix = prefix }, cancellationToken).ConfigureAwait(false);
             List<InstanceSummary> concerned = [.. reports.Summaries.Where(release.Concerns)];
-            // The server must have collected reports for long enough to know all instances. An instance that is testing
-            // a rollout reports every second, and all other instances report at the interval that the server specifies.
+            // The server must have collected reports long enough for every application instance to report. An instance
+            // that is testing a rollout reports every second. All other instances report at the interval that the
+            // server specifies.
             if (release.State == ReleaseState.Published)
                 return reports.GatheredMs > reports.NextMs + 1000 && concerned.TrueForAll(instances => instances.Revision >= revision);
             concerned.RemoveAll(instances => !instances.Labels.Contains(release.First));
@@ -284,7 +286,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
         }
         try
         {
-            // If two rollouts that share a setting start concurrently, at least the later one detects the other.
+            // If two rollouts that change the same setting start concurrently, this check detects the conflict for at
+            // least the later rollout.
             await CheckOthersAsync(folder, release, cancellationToken).ConfigureAwait(false);
         }
         catch (CoordinatorException e) when (e.Code == ErrorCode.ReleaseInProgress)
@@ -340,8 +343,8 @@ internal sealed class ReleaseFlow(IReleaseStore store, TimeProvider time, Func<s
     }
 
     /// <summary>
-    /// Lists the rollouts that can overlap the prefix, including those of shorter prefixes if the caller is allowed to
-    /// read them.
+    /// Lists the rollouts that can affect settings under the prefix. The list includes rollouts for shorter prefixes if
+    /// the caller is allowed to read those rollouts.
     /// </summary>
     private async Task<IReadOnlyList<ConfigEntry>> ListNearbyAsync(string folder, string prefix, CancellationToken cancellationToken)
     {

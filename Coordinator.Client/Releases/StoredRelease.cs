@@ -49,7 +49,8 @@ internal sealed record StoredRelease
     /// </summary>
     public string? First { get; init; }
 
-    // By and Changes have setters because the generated deserializer discards the default of an init-only property.
+    // The `By` and `Changes` properties have setters because the generated deserializer discards the default value of
+    // an init-only property.
     public string By { get; set; } = "";
 
     public DateTimeOffset At { get; init; }

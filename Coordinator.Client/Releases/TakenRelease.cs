@@ -1,8 +1,8 @@
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// A rollout that is active for an application instance, together with whether that instance accepted it and has stayed
-/// healthy.
+/// Tracks an active rollout in one application instance. It records whether the instance accepted the rollout and has
+/// stayed healthy.
 /// </summary>
 internal sealed class TakenRelease(LiveRelease live)
 {
@@ -22,7 +22,7 @@ internal sealed class TakenRelease(LiveRelease live)
     }
 
     /// <summary>
-    /// Whether the application instance stayed healthy throughout the trial period that followed applying the rollout.
+    /// Whether the application instance stayed healthy throughout the trial period after the rollout was applied.
     /// </summary>
     public bool IsWell
     {

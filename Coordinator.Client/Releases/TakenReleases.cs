@@ -1,9 +1,10 @@
 namespace Coordinator.Client.Releases;
 
 /// <summary>
-/// Decides which rollouts an application instance applies on top of its settings. Invariants: each applied rollout is
-/// active for one of the instance's labels, started no later than the revision of the settings, and is applied
-/// completely or not at all. The class performs no I/O, so the simulator also runs it. It is not thread-safe.
+/// Decides which rollouts an application instance applies on top of its settings. Invariants: a rollout is applied only
+/// if it is active for one of the instance's labels. The rollout must have started at or before the revision of the
+/// settings. A rollout is applied completely or not at all. This class performs no I/O, so it can also run in the
+/// simulator. This class is not thread-safe.
 /// </summary>
 internal sealed class TakenReleases(KnownReleases known)
 {

@@ -5,10 +5,10 @@ namespace Coordinator.Client;
 
 /// <summary>Represents the permits that were acquired from a semaphore.</summary>
 /// <remarks>
-/// Other clients can hold permits at the same time, so a protected resource cannot reject every older fencing token. It
-/// must instead reject only tokens below the highest <see cref="HoldingHandle.Floor"/> that it has seen. A former
-/// holder's token is therefore rejected only after all holders that acquired before it have also released their
-/// permits.
+/// Other clients can hold permits at the same time, so a protected resource cannot reject every older fencing token.
+/// Instead, the resource must track the highest <see cref="HoldingHandle.Floor"/> that it has seen and reject only
+/// tokens below that value. A former holder's token is therefore rejected only after all earlier holders have also
+/// released their permits.
 /// </remarks>
 public class SemaphoreHandle : HoldingHandle
 {

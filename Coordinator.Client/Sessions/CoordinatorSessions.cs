@@ -31,9 +31,9 @@ public class CoordinatorSessions
     /// Up to 1 KiB of text that is shown in listings, or <see langword="null"/> to use the client's name.
     /// </param>
     /// <param name="inNamespace">
-    /// The namespace (the part before the first <c>/</c>) of the names that the session will hold, which selects its
-    /// group. In a cluster with several groups, <see langword="null"/> is rejected with
-    /// <see cref="ErrorCode.InvalidRequest"/>.
+    /// The namespace of the resources that the session will hold. A namespace is the part of a name before the first
+    /// <c>/</c>, and it determines the session's Raft group. In a cluster with several groups, <see langword="null"/>
+    /// is rejected with <see cref="ErrorCode.InvalidRequest"/>.
     /// </param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <returns>The session, which the caller must dispose.</returns>

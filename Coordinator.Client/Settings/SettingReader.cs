@@ -34,8 +34,8 @@ internal sealed class SettingReader(IConfigurationSection section)
     public void AddNote(string note) => _notes.Add(note);
 
     /// <summary>
-    /// Reports a setting that has no effect as written. An existing cluster still starts, because earlier versions
-    /// accepted the setting, but a new cluster is not bootstrapped until it is corrected.
+    /// Reports a setting whose configured value has no effect. An existing cluster still starts, because earlier
+    /// versions accepted the setting. A new cluster is not bootstrapped until the setting is corrected.
     /// </summary>
     public void AddUnused(string what) => _unused.Add(what);
 

@@ -17,11 +17,11 @@ internal static class SettingText
             : text;
     }
 
-    /// <summary>Resolves a setting to an absolute path.</summary>
+    /// <summary>Normalizes a path setting and resolves it to an absolute path.</summary>
     /// <param name="text">The path, which can be relative to the current directory.</param>
     /// <param name="literalPath">
-    /// The literal, unnormalized path if it exists, because earlier versions did not normalize paths. Otherwise,
-    /// <see langword="null"/>.
+    /// Receives the path without normalization if that path is different and exists on disk. Otherwise, receives
+    /// <see langword="null"/>. Earlier versions did not normalize paths, so they may have stored files there.
     /// </param>
     public static string ResolvePath(string text, out string? literalPath)
     {

@@ -1,18 +1,20 @@
 namespace Coordinator.Grains;
 
-/// <summary>Compares the cluster in this silo's databases with the cluster that the other silos run.</summary>
+/// <summary>
+/// Checks that the Coordinator cluster stored in this silo's databases is the same cluster that the other silos run.
+/// </summary>
 /// <remarks>
-/// Invariant: all silos of an application belong to one cluster. A silo that is configured with a different database,
-/// such as a local PostgreSQL server, neither bootstraps nor runs a second cluster, because both clusters would grant
-/// the same locks.
+/// Invariant: all silos of an application belong to one cluster. A silo might be configured with a different database,
+/// such as a local PostgreSQL server. Such a silo must neither bootstrap nor run a second cluster, because both
+/// clusters would grant the same locks.
 /// </remarks>
-/// <param name="askOthers">Queries which cluster each other silo has found.</param>
+/// <param name="askOthers">Queries each of the other silos for the cluster that is stored in its databases.</param>
 internal sealed class OneCluster(
     Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapNotice notice, TimeProvider time)
 {
     /// <summary>
-    /// The maximum time to wait for a silo with a lower address to bootstrap the cluster. After that, this silo
-    /// proceeds, because the other silo may be unable to.
+    /// The maximum time to wait for a silo with a lower address to bootstrap the cluster. After this time, this silo
+    /// bootstraps the cluster itself, because the other silo may be unable to do so.
     /// </summary>
     private static readonly TimeSpan MaxTurn = TimeSpan.FromSeconds(20);
 
@@ -29,8 +31,9 @@ internal sealed class OneCluster(
         IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
         if (others.FirstOrDefault(other => other.ClusterId is not null) is { ClusterId: { } running } runs)
         {
-            // Fail only when the other silo's cluster is seen for the second time. The first time, that cluster may
-            // have been bootstrapped in this silo's databases just after they were read.
+            // Fail only when the same cluster is reported a second time. The first report is not proof of a
+            // conflict, because the other silo may have bootstrapped the cluster in these databases just after this
+            // silo read them.
             if (_seen == running)
             {
                 throw new GroupStartException(

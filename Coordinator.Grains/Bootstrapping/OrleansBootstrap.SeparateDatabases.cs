@@ -28,8 +28,8 @@ internal sealed partial class OrleansBootstrap
         Task.WhenAll(_late.Select(claim => FollowAsync(claim, cancellationToken)));
 
     /// <summary>
-    /// Returns the cluster data to store with a database's first peer, or <see langword="null"/> if the database
-    /// already belongs to the cluster.
+    /// Returns the data that makes a database part of the cluster. The caller stores this data together with the
+    /// database's first peer. Returns <see langword="null"/> if the database already belongs to the cluster.
     /// </summary>
     public async Task<JoiningCluster?> JoiningAsync(string location, PeerDatabase database, CancellationToken cancellationToken)
     {
@@ -83,11 +83,12 @@ internal sealed partial class OrleansBootstrap
     }
 
     /// <summary>
-    /// Reads the row that identifies each database. If one database contains the cluster's bootstrap record, returns
-    /// only the rows of the databases that respond in time.
+    /// Reads the identity row of each database. If any database contains the cluster's bootstrap record, the method
+    /// omits the databases that do not respond in time.
     /// </summary>
     /// <exception cref="Exception">
-    /// A database could not be read and no other database contains the bootstrap record, so all must be queried again.
+    /// A database could not be read, and no other database contains the bootstrap record. The caller must query all
+    /// databases again.
     /// </exception>
     internal static async Task<List<StoredSilo>> GatherAsync(
         Claim[] claims, TimeProvider time, ILogger log, CancellationToken cancellationToken)
@@ -183,7 +184,8 @@ internal sealed partial class OrleansBootstrap
     }
 
     /// <summary>
-    /// Returns whether this silo may join the cluster and can create the initial peers that these databases still lack.
+    /// Returns whether this silo is allowed to join the cluster and is able to create any initial peers that are
+    /// missing from the given databases.
     /// </summary>
     private async Task<bool> AgreesAsync(
         ClusterBootstrap bootstrap, IReadOnlyList<StoredSilo> stored, CancellationToken cancellationToken)
@@ -231,8 +233,8 @@ internal sealed partial class OrleansBootstrap
     }
 
     /// <summary>
-    /// Records the initial peers of an unreachable database from the bootstrap record, assuming that the database still
-    /// contains them.
+    /// Records which initial peers an unreachable database stores, according to the bootstrap record. The method
+    /// assumes that the database still contains those peers.
     /// </summary>
     private void RecordBootstrap(string location)
     {

@@ -11,14 +11,14 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Creates the initial peers of all groups in the databases (safety rule 1). Any number of silos can run this
+/// Creates the initial peers of all groups in the databases (safety rule 1). Any number of silos can run the bootstrap
 /// concurrently.
 /// </summary>
 /// <remarks>
-/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, the cluster is
-/// defined by a bootstrap record that is written once, to the database whose name sorts first. The record is written
-/// only when all databases are reachable and none contains a cluster. It lists the storage ID of each database. A
-/// database that is emptied later gets a different ID and therefore no peers.
+/// Invariants: in a shared database, one transaction bootstraps all groups. With separate databases, a bootstrap record
+/// defines the cluster. The record is written once, to the database whose name sorts first. It is written only when all
+/// databases are reachable and no database contains cluster data. The record lists the storage ID of each database. If
+/// a database is emptied later, its storage ID changes, so its initial peers are not created again.
 /// </remarks>
 internal sealed partial class OrleansBootstrap(
     PeerDatabases databases, PeerStorageLocations locations, OrleansGroupOptions options, OrleansRestore restore, OneCluster one,
@@ -133,8 +133,8 @@ internal sealed partial class OrleansBootstrap(
             if (KnownCluster.Problem(marker, stored.ClusterId, isRestored: cluster.Restore is not null) is { } exchanged)
                 throw new GroupStartException(exchanged);
             KnownCluster.Remember(marker, stored.ClusterId);
-            // TrustStorage applies only to this start. Delete the old durability markers now, because they would
-            // otherwise quarantine a peer that moves to this silo later.
+            // Delete the old durability markers now, because `TrustStorage` applies only to this startup. Otherwise,
+            // an old marker would cause a peer to be quarantined when the peer later moves to this silo.
             foreach (StoredPeer peer in marker.TrustStorage ? stored.Peers : [])
                 await PeerActivation.ForgetAsync(peer.Key, peer.StorageId, marker, log, cancellationToken);
             LearnShared(stored.Peers.Select(peer => peer.Key));

@@ -5,13 +5,13 @@ using Coordinator.Peers;
 
 namespace Coordinator.Grains;
 
-/// <summary>Compares this silo's restore options with the cluster in its databases.</summary>
+/// <summary>Checks whether this silo's restore options match the cluster that is stored in its databases.</summary>
 /// <remarks>
 /// Invariants: a silo that is configured to restore joins only a cluster that was restored from the same files and
-/// options. A restore by an earlier start is never mistaken for the current one. A silo without the snapshot files
-/// never creates initial peers of a restored cluster.
+/// options. A restore that ran during an earlier startup is never mistaken for the current restore. A silo without the
+/// snapshot files never creates initial peers of a restored cluster.
 /// </remarks>
-/// <param name="askOthers">Queries which cluster each other silo has found in its databases.</param>
+/// <param name="askOthers">Queries each of the other silos for the cluster that is stored in its databases.</param>
 internal sealed class OrleansRestore(
     ClusterRestore? restore, Func<CancellationToken, Task<IReadOnlyList<RemoteClusterReport>>> askOthers, BootstrapNotice notice)
 {
@@ -25,8 +25,8 @@ internal sealed class OrleansRestore(
         await database.ReadRestoredAsync(cancellationToken) is { } stored ? RestoreOrder.Parser.ParseFrom(stored) : null;
 
     /// <summary>
-    /// Records that no cluster exists yet. Any cluster that appears later was therefore not restored by an earlier
-    /// start.
+    /// Records that the databases do not contain a cluster yet. A cluster that appears later therefore cannot have been
+    /// restored during an earlier startup.
     /// </summary>
     public void SawNone() => _isOfThisStart = true;
 
@@ -59,8 +59,8 @@ internal sealed class OrleansRestore(
         _isOfThisStart = _isOfThisStart || lacking.Count > 0 || !await IsLedAsync(with, cancellationToken);
         if (_isOfThisStart)
             return null;
-        // A group has already had a leader, so some silo has run this cluster. Query the other silos. If one of them is
-        // still running the cluster, the restore belongs to the current start.
+        // A group has already had a leader, so some silo has run this cluster. Query the other silos. If one of them
+        // is still running the cluster, treat the restore as part of the current startup instead of an earlier one.
         var clusterId = new Guid(cluster.ClusterId.Span);
         IReadOnlyList<RemoteClusterReport> others = await askOthers(cancellationToken);
         _isOfThisStart = others.Any(other => other.ClusterId == clusterId);

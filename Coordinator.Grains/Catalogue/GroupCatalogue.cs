@@ -11,8 +11,8 @@ using Orleans.Timers;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Stores a copy of a group's members that can be read while the group is unavailable. The grain key is the group
-/// number. The copy is only a hint and can be stale, because the group's log is authoritative.
+/// Stores a copy of a Raft group's member list, so that the list can be read while the group is unavailable. The grain
+/// key is the group number. The copy is only a hint and can be stale. The group's Raft log is authoritative.
 /// </summary>
 [Alias("Coordinator.GroupCatalogue")]
 internal interface IGroupCatalogueGrain : IGrainWithIntegerKey
@@ -69,8 +69,8 @@ internal sealed class GroupCatalogueGrain(
 {
     private const string Reminder = "wake the peers";
 
-    // The number of the only group whose catalog grain registers a reminder. That reminder activates the peers of all
-    // groups, as a fallback in case no silo is supervising them.
+    // Only the catalog grain of this group registers an Orleans reminder. The reminder activates the peers of all
+    // groups, as a fallback in case no silo is supervising those peers.
     private const int ReminderGroup = 0;
 
     /// <summary>The reminder period, which is the minimum that Orleans allows.</summary>

@@ -8,10 +8,12 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Grains;
 
-/// <summary>A database as a location for new peers of a group, regardless of which silo runs them.</summary>
+/// <summary>
+/// Represents a database in which new peers of a group can be stored, regardless of which silo runs those peers.
+/// </summary>
 /// <remarks>
-/// Invariant: with separate databases, each database stores only one peer per group, apart from a peer that is being
-/// replaced or has left. A shared database can store any number.
+/// Invariant: if the cluster uses separate databases, each database stores only one peer per group. A peer that is
+/// being replaced or has left the group does not count. A shared database can store any number of peers.
 /// </remarks>
 internal sealed class DatabaseStorageLocation(
     OrleansGroup group, OrleansGroups silo, string location, PeerDatabase database) : IPeerStorageLocation

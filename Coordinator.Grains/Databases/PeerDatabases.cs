@@ -9,12 +9,13 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The databases that store peers. Each is opened on first use and retried indefinitely. This type is thread-safe.
+/// Manages the databases that store peers. Each database is opened on first use, and a failed attempt to open it is
+/// retried indefinitely. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariants: all groups share one <see cref="PeerDatabase"/> per database, because it batches their writes. An
-/// unavailable database gets one connection attempt at a time, regardless of the number of waiting peers, and does not
-/// delay other databases.
+/// Invariants: all groups share one <see cref="PeerDatabase"/> instance per database, so that the instance can batch
+/// their writes. Only one connection attempt at a time is made to an unavailable database, regardless of the number of
+/// waiting peers. An unavailable database does not delay other databases.
 /// </remarks>
 internal sealed class PeerDatabases(
     OrleansGroupOptions options, PeerStorageLocations locations, TimeProvider time, ILoggerFactory logs, ILogger log) : IAsyncDisposable
@@ -68,9 +69,9 @@ internal sealed class PeerDatabases(
     }
 
     /// <summary>
-    /// Returns whether to keep retrying a database after the given error. If one of several databases does not meet the
-    /// requirements, each group loses only one peer, so that database is retried. If the shared database does not meet
-    /// them, no peer can run, so the error must fail the silo's startup.
+    /// Returns whether to keep retrying a database after the given error. With separate databases, a database that does
+    /// not meet Coordinator's requirements is retried, because each group loses only one peer. If the shared database
+    /// does not meet the requirements, no peer can run, so the error must fail the silo's startup.
     /// </summary>
     public bool IsWaitedFor(Exception problem) =>
         DatabaseConnections.IsFault(problem) && !(locations.IsShared && problem is DatabaseRefusedException);

@@ -8,20 +8,23 @@ using Npgsql;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The SQL statements that read and write durability markers for the <see cref="DurabilityMarkerTable"/>. A marker
-/// consists of a storage position (the mark) and an optional finding of data loss (the verdict).
+/// The SQL statements that read and write durability markers for the <see cref="DurabilityMarkerTable"/>. A marker has
+/// a mark, which is the storage position that a peer has reached. A marker can also have a verdict, which records that
+/// data loss was detected.
 /// </summary>
 /// <remarks>
-/// Invariants: each storage ID has its own row, so a peer's earlier storage is not affected. A mark never moves
-/// backward, and a verdict is never overwritten. Therefore, neither a late write from a dead silo nor rolled-back
-/// storage can erase evidence. The mark and the verdict have separate checksums, because they can be written
-/// independently.
+/// Invariants: each storage ID has its own row, so writes for a peer's new storage do not affect the row of its earlier
+/// storage. A mark never moves backward, and a verdict is never overwritten. Evidence of data loss therefore survives a
+/// late write from a dead silo or from rolled-back storage. The mark and the verdict have separate checksums, because
+/// they can be written independently.
 /// </remarks>
 internal static class DurabilityMarkerStatements
 {
     private const string Table = $"{OrleansTables.Schema}.peer_witness";
 
-    /// <summary>Reads a marker, or returns <see langword="null"/> if it has no row.</summary>
+    /// <summary>
+    /// Reads a durability marker, or returns <see langword="null"/> if the table has no row for the marker.
+    /// </summary>
     /// <exception cref="CorruptRowException">A checksum is wrong.</exception>
     public static async Task<StorageWitness?> ReadAsync(NpgsqlConnection connection, PeerKey key, Guid storageId)
     {
@@ -61,7 +64,7 @@ internal static class DurabilityMarkerStatements
         await using NpgsqlDataReader reader = await batch.ExecuteReaderAsync();
         for (int i = 0; await reader.ReadAsync(); i++)
             held[i] = new StorageMark(rows[i].Witness.Mark.StorageId, reader.GetInt64(0), reader.GetInt64(1));
-        // Read to the end of the results, because PostgreSQL confirms the commit only there.
+        // Read all remaining results, because PostgreSQL confirms the commit only after the last result.
         await reader.NextResultAsync();
         return held;
     }
@@ -99,8 +102,8 @@ internal static class DurabilityMarkerStatements
     }
 
     /// <summary>
-    /// Builds the command that stores the findings of data loss (verdicts). It must run after the command from
-    /// <see cref="Marks"/>, which locks the rows.
+    /// Builds the command that stores the verdicts, which record detected data loss. This command must run after the
+    /// <see cref="Marks"/> command has locked the rows.
     /// </summary>
     private static NpgsqlBatchCommand Verdicts(IReadOnlyList<(PeerKey Key, StorageWitness DurabilityMarker)> rows)
     {
@@ -132,8 +135,8 @@ internal static class DurabilityMarkerStatements
     }
 
     /// <summary>
-    /// Returns whether any peer has voted or acknowledged an entry. A durability marker that records no write was left
-    /// by an interrupted bootstrap and does not count.
+    /// Returns whether any peer has voted or has acknowledged a log entry. A durability marker that records no writes
+    /// does not count, because such a marker is left over from an interrupted bootstrap.
     /// </summary>
     public static async Task<bool> HavePromisesAsync(NpgsqlConnection connection)
     {

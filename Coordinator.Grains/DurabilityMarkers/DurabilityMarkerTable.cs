@@ -9,15 +9,15 @@ using Npgsql;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The table in the grain directory's database in which all silos store the durability markers of their peers (safety
-/// rule 4). This type is thread-safe.
+/// The table in which all silos store the durability markers of their peers (safety rule 4). The table is in the grain
+/// directory's database. This type is thread-safe.
 /// </summary>
 /// <remarks>
-/// Invariants: the position in a row never moves backward, even if a write arrives late (see
-/// <see cref="DurabilityMarkerStatements"/>). A marker can prove that storage is intact only if the storage is on
-/// another PostgreSQL server, because on the same server both would be rolled back together.
-/// <see cref="RenewableDurabilityMarker"/> is the exception. Writes are batched, so a silo uses two connections
-/// regardless of its number of peers.
+/// Invariants: the storage position in a row never moves backward, even if a write arrives late (see
+/// <see cref="DurabilityMarkerStatements"/>). A marker can prove that a peer's storage is intact only if the marker and
+/// the storage are on different PostgreSQL servers. On one server, both would be rolled back together.
+/// <see cref="RenewableDurabilityMarker"/> is the exception to this rule. Writes are batched, so a silo uses two
+/// connections regardless of how many peers it hosts.
 /// </remarks>
 internal sealed class DurabilityMarkerTable : IAsyncDisposable
 {
@@ -51,8 +51,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <param name="isOnSameServer">
-    /// Whether the markers describe peers in this same database. If so, the rows keep the PostgreSQL server's identity
-    /// and WAL position, and the caller is responsible for interpreting them.
+    /// Whether the peers store their data in the same database as this table. If so, the rows keep the PostgreSQL
+    /// server's identity and WAL position, and the caller must interpret those values.
     /// </param>
     public DurabilityMarkerTable(PeerDatabaseOptions database, bool isOnSameServer, TimeProvider time, ILogger log)
     {
@@ -65,9 +65,11 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
 
     public IDurabilityMarker Of(PeerKey key, Guid storageId) => new TableDurabilityMarker(this, key, storageId);
 
-    /// <summary>Reads a durability marker, or returns <see langword="null"/> if it has no row.</summary>
+    /// <summary>
+    /// Reads a durability marker, or returns <see langword="null"/> if the table has no row for the marker.
+    /// </summary>
     /// <exception cref="CorruptRowException">
-    /// The row is corrupt. The row is deleted, so that it cannot block the next write.
+    /// The row is corrupt. This method deletes the corrupt row, so that the next write can succeed.
     /// </exception>
     public async Task<StorageWitness?> ReadAsync(PeerKey key, Guid storageId, CancellationToken cancellationToken)
     {
@@ -89,13 +91,13 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns whether any peer has voted or acknowledged an entry.</summary>
+    /// <summary>Returns whether any peer has voted or has acknowledged a log entry.</summary>
     public Task<bool> HasPromisesAsync(CancellationToken cancellationToken) =>
         AskAsync(DurabilityMarkerStatements.HavePromisesAsync, cancellationToken);
 
     /// <summary>
-    /// Writes a durability marker and waits for the write to commit. A later storage position that is already in the
-    /// row is kept.
+    /// Writes a durability marker and waits for the write to commit. If the row already contains a later storage
+    /// position, the row keeps that position.
     /// </summary>
     /// <returns>The storage position that the row now contains.</returns>
     public async Task<StorageMark> WriteAsync(PeerKey key, StorageWitness marker, CancellationToken cancellationToken)
@@ -118,8 +120,9 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// Removes the server identity and WAL position from the marker of a peer that is stored on the same PostgreSQL
-    /// server as this table. The marker can then still reveal a rollback, but can no longer prove that none occurred.
+    /// Removes the server identity and WAL position from a marker if the peer's data is on the same PostgreSQL server
+    /// as this table. Without those values, the marker can still reveal a rollback but cannot prove that no rollback
+    /// occurred.
     /// </summary>
     private StorageWitness ForServer(long server, StorageWitness marker) =>
         marker.Moment.System == server && !_isOnSameServer ? marker with { Moment = default } : marker;
@@ -137,8 +140,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
             }
             catch (Exception e) when (!_stopping.IsCancellationRequested)
             {
-                // Database failures are retried, so this is an unexpected error. Fail only the writes in this batch,
-                // which stops their peers, and keep the loop running.
+                // This error is unexpected, because database failures are retried. Fail only the writes in this batch
+                // and keep the loop running. The peers that requested those writes will stop.
                 gathered.ForEach(noted => noted.Held.SetException(e));
             }
             await Task.Delay(Pause, _time, _stopping.Token);
@@ -171,8 +174,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the server's system identifier. The query is skipped when the value is not needed, because it delays a
-    /// peer that is moving between silos.
+    /// Returns the PostgreSQL server's system identifier. The query is skipped when the value is not needed, because
+    /// the extra query would delay a peer that is moving between silos.
     /// </summary>
     private async Task<long> SystemOfAsync(NpgsqlConnection connection) =>
         _isOnSameServer ? 0 : (await ServerHistory.ReadMomentAsync(connection)).System;
@@ -193,8 +196,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// Retries a command for as long as the database is unavailable. A peer that is being activated waits for the
-    /// result, but a peer that is already running continues in the meantime.
+    /// Retries a command for as long as the database is unavailable. The retries delay a peer that is being activated,
+    /// but do not block a peer that is already running.
     /// </summary>
     private async Task<T> UntilAsync<T>(Func<NpgsqlConnection, Task<T>> command, CancellationToken cancellationToken)
     {
@@ -223,7 +226,8 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
     }
 
     /// <summary>
-    /// A queued write of a durability marker, with a task that returns the storage position in the row after the write.
+    /// A queued write of a durability marker. The record's task returns the storage position that the row contains
+    /// after the write.
     /// </summary>
     private sealed record PendingMark(PeerKey Key, StorageWitness DurabilityMarker)
     {

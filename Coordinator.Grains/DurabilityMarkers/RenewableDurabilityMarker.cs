@@ -8,18 +8,18 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The durability marker of a single-peer group, which is used to detect a database rollback. It consists of a row in
-/// the peer's own database and an optional file on this machine.
+/// Detects a database rollback for a Raft group that has only one peer. This durability marker consists of a row in the
+/// peer's own database and an optional file on this machine.
 /// </summary>
 /// <remarks>
-/// A restore or failover rolls the row back together with the peer, but is detected because the server identity in the
-/// row then differs from the actual one. A rollback of the whole PostgreSQL server keeps that identity and is detected
-/// only by the file.
+/// A restore or failover rolls back both the row and the peer's data. That rollback is still detected, because the
+/// server identity in the row no longer matches the actual PostgreSQL server. A rollback of the whole PostgreSQL server
+/// does not change the identity, so only the file can reveal it.
 /// <para>A second row, with peer ID 0, stores the <see cref="DatabaseMoment.Origin"/> in its <c>system_id</c> column.
-/// Earlier versions never read or overwrite that row, so it needs no schema step and stays valid while they run the
-/// peer.</para>
+/// Earlier server versions never read or overwrite that row. The row therefore needs no schema migration and stays
+/// valid while an earlier version runs the peer.</para>
 /// </remarks>
-/// <param name="folder">The directory of the file, or <see langword="null"/> if the machine keeps no file.</param>
+/// <param name="folder">The directory of the marker file, or <see langword="null"/> if no file is used.</param>
 internal sealed class RenewableDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId, string? folder, ILogger log) : IDurabilityMarker
 {
     private readonly IDurabilityMarker _row = table.Of(key, storageId);
@@ -50,8 +50,8 @@ internal sealed class RenewableDurabilityMarker(DurabilityMarkerTable table, Pee
     }
 
     /// <summary>
-    /// Updates the durability marker. The row is written only once per activation. Recording each write in the row
-    /// would be useless, because a rollback would undo the row together with those writes.
+    /// Updates the durability marker. The database row is written only once per activation. Updating the row after
+    /// every storage write would be useless, because a database rollback would undo the row updates too.
     /// </summary>
     public async Task<StorageMark> WriteAsync(StorageWitness marker, CancellationToken cancellationToken)
     {
@@ -75,8 +75,8 @@ internal sealed class RenewableDurabilityMarker(DurabilityMarkerTable table, Pee
     }
 
     /// <summary>
-    /// Stores the <see cref="DatabaseMoment.Origin"/>, which distinguishes the database from a logical copy. The epoch
-    /// is stored with it, so that a late write of an earlier activation cannot overwrite it.
+    /// Stores the <see cref="DatabaseMoment.Origin"/>, which distinguishes the original database from a logical copy.
+    /// The row also stores the epoch, so that a late write from an earlier activation cannot overwrite the origin.
     /// </summary>
     private async Task WriteOriginAsync(long epoch, long origin, CancellationToken cancellationToken)
     {

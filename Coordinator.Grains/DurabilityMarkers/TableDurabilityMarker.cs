@@ -4,8 +4,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The durability marker of one peer's storage, kept as a row of the <see cref="DurabilityMarkerTable"/>. Its
-/// operations wait indefinitely for the database.
+/// The durability marker of one peer's storage, kept as a row of the <see cref="DurabilityMarkerTable"/>. If the
+/// database is unavailable, the methods of this class wait indefinitely.
 /// </summary>
 internal sealed class TableDurabilityMarker(DurabilityMarkerTable table, PeerKey key, Guid storageId) : IDurabilityMarker
 {
@@ -13,8 +13,8 @@ internal sealed class TableDurabilityMarker(DurabilityMarkerTable table, PeerKey
         table.ReadAsync(key, storageId, cancellationToken);
 
     /// <summary>
-    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
-    /// recorded is kept.
+    /// Creates the marker with the lowest possible storage position. This value cannot overwrite a position that an
+    /// activation has already recorded.
     /// </summary>
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
         WriteAsync(new StorageWitness(new StorageMark(storageId, 0, 0), moment), cancellationToken);

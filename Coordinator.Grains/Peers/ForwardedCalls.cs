@@ -12,8 +12,8 @@ namespace Coordinator.Grains;
 /// When a connection between two live silos is reset, Orleans does not fail the calls whose responses were in transit.
 /// A request that waits for a lock could then hang for a day. The silos therefore query each other for pending
 /// requests.
-/// <para>Invariant: a request counts as lost only after two consecutive checks found it on no silo. A single check can
-/// miss a request that is in transit or has just completed.</para>
+/// <para>Invariant: a request counts as lost only if two consecutive checks fail to find the request on any silo. A
+/// single check can miss a request that is in transit or has just completed.</para>
 /// </remarks>
 internal sealed class ForwardedCalls
 {
@@ -61,7 +61,7 @@ internal sealed class ForwardedCalls
         }
     }
 
-    /// <summary>Returns those of the given forwarded request numbers that this silo is still serving.</summary>
+    /// <summary>Filters the given request numbers to the forwarded requests that this silo is still serving.</summary>
     public long[] FindOpen(long[] numbers) => [.. numbers.Where(_open.ContainsKey)];
 
     /// <summary>
@@ -102,7 +102,7 @@ internal sealed class ForwardedCalls
         /// <summary>Whether the request was already pending at an earlier check.</summary>
         public bool IsSeen { get; set; }
 
-        /// <summary>Whether the last check found the request on no silo.</summary>
+        /// <summary>Whether the last check failed to find the request on any silo.</summary>
         public bool IsMissed { get; set; }
     }
 }

@@ -9,13 +9,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Manages a peer on this silo from the activation of its grain to the deactivation. It waits for any backoff period
-/// (tombstone) after an earlier failure to expire, activates the peer's storage without a timeout, and runs the
-/// <see cref="PeerLoop"/>.
+/// Manages a Raft peer on this silo while the peer's grain is active. If the peer failed earlier, this class first
+/// waits for the backoff period (tombstone) to expire. It then activates the peer's storage without a timeout and runs
+/// the <see cref="PeerLoop"/>.
 /// </summary>
 /// <remarks>
-/// Invariants: the loop runs only after the activation has committed (safety rule 2). If another activation takes over
-/// the peer, this grain is deactivated and a backoff period starts.
+/// Invariants: the loop runs only after the storage activation has committed (safety rule 2). If another activation
+/// takes over the peer, this grain is deactivated and a backoff period starts.
 /// </remarks>
 internal sealed class HostedPeer : IAsyncDisposable
 {
@@ -55,8 +55,8 @@ internal sealed class HostedPeer : IAsyncDisposable
     public bool Runs => _loop is not null;
 
     /// <summary>
-    /// Starts the peer. Call this method once, after the group has registered the peer, so that the group observes its
-    /// start and stop.
+    /// Starts the peer. Call this method once. Register the peer with its group first, so that the group is notified
+    /// when the peer starts and stops.
     /// </summary>
     public void Start() => _start.Start(TaskScheduler.Default);
 

@@ -19,7 +19,7 @@ internal interface IRaftPeerGrain : IGrainWithStringKey
 
     /// <summary>
     /// Delivers one part of a snapshot message. Unlike other Raft messages, this call returns a result. The leader must
-    /// know if a snapshot is lost, because it sends the follower nothing else during the transfer.
+    /// learn about a lost snapshot, because the leader sends no other messages to the follower during the transfer.
     /// </summary>
     /// <returns><see langword="false"/> if the peer is not running.</returns>
     [Alias("ReceivePart")]

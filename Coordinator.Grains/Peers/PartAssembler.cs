@@ -34,8 +34,8 @@ internal sealed class PartAssembler
     }
 
     /// <summary>
-    /// Drops incomplete messages that received no part during the whole transfer of another message, because their
-    /// sender has probably failed.
+    /// Drops each incomplete message that has received no part since the transfer of the given complete message began.
+    /// The sender of such a stalled message has probably failed.
     /// </summary>
     private void ForgetOlderThan(Message whole)
     {

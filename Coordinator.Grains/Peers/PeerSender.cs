@@ -14,8 +14,8 @@ namespace Coordinator.Grains;
 /// <remarks>Invariant: at most one snapshot is in transit between two peers.</remarks>
 internal sealed class PeerSender(Func<PeerKey, IRaftPeerGrain> grainOf, Func<PeerKey, PeerLoop?> local, ILogger log)
 {
-    // The sender ID is random per process, so that the message numbers of a moved peer are not confused with those of
-    // its earlier activation.
+    // Each process uses a random sender ID. After a peer moves to another silo, receivers therefore cannot confuse the
+    // peer's new message numbers with the old ones.
     private readonly long _sender = Random.Shared.NextInt64();
     private readonly HashSet<(PeerKey From, PeerId To)> _snapshots = [];
     private long _number;

@@ -5,7 +5,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Queries the other silos for the ID of the cluster that they run, while this silo is still starting.
+/// The part of the supervisor that runs while this silo is starting. It queries the other silos for their Coordinator
+/// cluster IDs.
 /// </summary>
 internal sealed partial class PeerSupervisor
 {

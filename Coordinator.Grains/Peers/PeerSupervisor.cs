@@ -8,8 +8,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Polls every other silo for changes, with one call for all of its peers, and activates peers that are not active
-/// anywhere. This is how the peers of a dead silo recover.
+/// Polls the other silos for peer status changes, and activates peers that are not active on any silo. This activation
+/// recovers the peers of a dead silo. One call covers all peers of the polled silo.
 /// </summary>
 /// <remarks>Invariant: idle groups add no data to a call.</remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
@@ -47,7 +47,7 @@ internal sealed partial class PeerSupervisor(
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
-                // For example, Orleans may be unable to list the live silos. Keep the loop running, because it is what
+                // For example, Orleans may be unable to list the live silos. Keep this loop running, because the loop
                 // reactivates the peers of a failed silo.
                 OrleansLog.LookoutWaits(log, e);
             }
@@ -106,15 +106,15 @@ internal sealed partial class PeerSupervisor(
     }
 
     /// <summary>
-    /// Declares a silo dead as soon as its process is known to be gone. Otherwise, failure detection would take seconds
-    /// of missed probes, and requests to that silo would wait as long.
+    /// Declares a silo dead as soon as the silo's process is known to have exited. Otherwise, Orleans would need
+    /// several seconds of missed probes to detect the failure, and requests to that silo would wait during that time.
     /// </summary>
     private async Task DeclareDeadIfGoneAsync(SiloAddress other, CancellationToken stopping)
     {
         if (!await SiloEndpoint.IsDesertedAsync(other.Endpoint, stopping))
             return;
-        // Mark that silo's peers as gone now, so that their local followers can start elections without waiting for
-        // Orleans to update the membership table.
+        // Mark the other silo as unreachable now. Followers on this silo whose leader ran there can then start
+        // elections without waiting for Orleans to update the membership table.
         silo.RemotePeers.Update(other, facts: null);
         await deaths.DeclareAsync(other, OthersOf(Live()), stopping);
     }

@@ -56,8 +56,8 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     }
 
     public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) =>
-        // Safety does not depend on waiting for the peer to stop, because the next activation increments the epoch,
-        // which makes this activation's writes fail. The _peer field is null if the grain key was invalid.
+        // Safety does not depend on this wait for the peer to stop. The next activation increments the storage epoch,
+        // and any later write from this activation then fails. The _peer field is null if the grain key was invalid.
         _peer?.DisposeAsync().AsTask().WaitAsync(cancellationToken) ?? Task.CompletedTask;
 
     public Task ReceiveAsync(byte[] envelope)
@@ -78,9 +78,9 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     public async Task<byte[]> AskAsync(byte[] request, CancellationToken abandoned)
     {
         ForwardedRequest parsed = ForwardedRequest.Parser.ParseFrom(request);
-        // Cancel the request when the grain migrates, because Orleans moves a grain only after its calls have
-        // completed. Stopping this peer is not enough. Another local peer may be serving the request, and it can wait
-        // indefinitely, for example for a candidate in a leader election.
+        // Cancel the request when the grain migrates, because Orleans moves a grain only after the grain's calls have
+        // completed. Stopping this peer is not enough, because another local peer may be serving the request. Such a
+        // request can wait indefinitely, for example when a client is waiting to win an election.
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(abandoned, _moving.Token);
         CancellationToken token = ended.Token;
         try
@@ -97,9 +97,9 @@ internal sealed class RaftPeerGrain(OrleansGroups silo) : Grain, IRaftPeerGrain
     }
 
     /// <summary>
-    /// Handles another silo's request to activate a peer that is not running anywhere. The peer may have been stopped
-    /// here for a migration that Orleans then did not perform. In that case, the grain deactivates so that Orleans
-    /// places it again.
+    /// Handles another silo's request to activate a peer that is not running anywhere. This silo may have stopped the
+    /// peer for a migration that never happened. In that case, the grain deactivates so that Orleans can place the
+    /// grain again.
     /// </summary>
     public Task BeginAsync()
     {

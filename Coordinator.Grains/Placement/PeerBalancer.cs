@@ -7,8 +7,9 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Moves peers away from this silo when it has more than other silos, for example after another silo has restarted. It
-/// also moves a peer that is waiting here for its database or a tombstone to a silo that can run it.
+/// Moves peers away from this silo when this silo has more peers than other silos, for example after another silo has
+/// restarted. Also moves a blocked peer to a silo that can run the peer. A peer is blocked if this silo cannot reach
+/// the peer's database, or if the peer is in a backoff period (tombstone).
 /// </summary>
 internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts, ILogger log)
 {
@@ -67,7 +68,8 @@ internal sealed class PeerBalancer(OrleansGroups silo, PeerDirectory whereabouts
         .SelectMany(group => group).ToDictionary();
 
     /// <summary>
-    /// Moves peers that only other silos can currently run. On this silo, they could wait indefinitely.
+    /// Moves peers that cannot currently run on this silo to a silo that can run them. Otherwise, these peers could
+    /// wait here indefinitely.
     /// </summary>
     private async Task LookForStrandedAsync()
     {

@@ -32,7 +32,10 @@ internal sealed class PeerDirectory(
         return WithZones([.. silos.GetActiveSilos().Where(able.Contains)]);
     }
 
-    /// <summary>Returns the other live silos that support the peer grain or whose manifest is not known yet.</summary>
+    /// <summary>
+    /// Returns the other live silos that might run peers. A silo is included if it supports the peer grain or if its
+    /// Orleans grain manifest is not known yet.
+    /// </summary>
     public IReadOnlyList<SiloAddress> OtherPossibleSilos()
     {
         var type = GrainType.Create(PeerStorageLocations.GrainTypeName);

@@ -12,9 +12,9 @@ internal sealed class PeerPlacementAttribute() : PlacementAttribute(PeerPlacemen
 
 /// <summary>Distributes the peers of each group across the silos.</summary>
 /// <remarks>
-/// Invariants: the placement of the group's other peers is read from the grain directory in PostgreSQL, because a cache
-/// could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are candidates,
-/// even if other silos have fewer peers.
+/// Invariants: the locations of the group's other peers are read from the grain directory in PostgreSQL, because a
+/// cache could still list a dead silo. Only the silos with the highest <see cref="PeerAbility"/> for the peer are
+/// candidates, even if other silos have fewer peers.
 /// </remarks>
 internal sealed class PeerPlacementDirector(PeerDirectory whereabouts, OrleansGroups silo) : IPlacementDirector
 {

@@ -41,8 +41,8 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// Returns whether the peer may be placed on the silo. It may if no other silo runs fewer of the group's other
-    /// peers.
+    /// Returns whether the peer may be placed on the silo. Placement is allowed if no other silo runs fewer peers of
+    /// the same group. The given peer is not counted.
     /// </summary>
     public static bool MayHave<T>(
         T silo, PeerId peer, IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyDictionary<PeerId, T> placed)
@@ -77,7 +77,8 @@ internal static class PeerPlacementPolicy
             if (giver.Silo.Equals(own) && moves.Count < most)
                 Move(group, Turned(hosts, group.Group).Where(host => On(host, group.Taken) == 0));
         }
-        // Only the silo with the most peers moves any. If several silos are tied, the first one in the list does.
+        // Only the silo with the most peers moves peers away. If several silos are tied, the first tied silo in the
+        // list is chosen.
         if (!isApart || hosts.Count == 0 || !hosts.MaxBy(host => totals[host.Silo])!.Silo.Equals(own))
             return moves;
         while (moves.Count < most)
@@ -116,8 +117,8 @@ internal static class PeerPlacementPolicy
     }
 
     /// <summary>
-    /// Returns the silo that must move one of the group's peers away, which is the first silo with the most peers of
-    /// the group. Returns <see langword="null"/> if the group is spread evenly enough.
+    /// Returns the silo that must move one of the group's peers away, or <see langword="null"/> if the group is spread
+    /// evenly enough. Among the silos with the most peers of the group, the first silo is chosen.
     /// </summary>
     private static ZonedSilo<T>? Giver<T>(IReadOnlyList<ZonedSilo<T>> hosts, IReadOnlyList<T> taken)
         where T : notnull => hosts.Any(host => On(host, taken) == 0)

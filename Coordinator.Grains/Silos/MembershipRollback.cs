@@ -6,9 +6,9 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Reads the Orleans membership table, and repairs it if it was rolled back by a database restore or a lossy failover.
-/// Orleans ignores a table whose version is not higher than the one it knows, so running silos would otherwise never
-/// see the silos that start after the restore.
+/// Reads the Orleans membership table, and repairs the table after a rollback. A database restore or a failover with
+/// data loss can cause a rollback. Orleans ignores a table unless its version is higher than the last known version.
+/// Without the repair, running silos would therefore never see the silos that start after the rollback.
 /// </summary>
 /// <remarks>
 /// Invariant: the returned table either agrees with this silo's membership view or has a higher version. If the table
@@ -42,9 +42,9 @@ internal sealed class MembershipRollback(IMembershipTable table, ILocalSiloDetai
     }
 
     /// <summary>
-    /// Returns whether the stored membership table is older than this silo's membership view. If their versions are
-    /// equal, their contents are compared too, because silos that join after a restore can raise the table to exactly
-    /// the view's version.
+    /// Returns whether the stored membership table is older than this silo's membership view. If the versions are
+    /// equal, the contents are compared too. Equal versions can hide a database restore, because each silo that joins
+    /// after the restore increments the table version.
     /// </summary>
     private static bool IsBehind(MembershipTableData stored, ClusterMembershipSnapshot view) =>
         stored.Version.Version < view.Version.Value

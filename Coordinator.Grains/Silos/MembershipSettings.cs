@@ -25,15 +25,17 @@ public static class MembershipSettings
     private static readonly TimeSpan Response = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan Refresh = TimeSpan.FromSeconds(5);
 
-    // Seven missed heartbeats at 5 s each allow 35 s. The limit must exceed 30 s, which is the heartbeat interval of
-    // the first Coordinator version. A silo that is considered stale is not notified of new silos.
+    // A silo counts as stale after seven missed heartbeats of 5 s each, or 35 s. This time must exceed 30 s, which is
+    // the heartbeat interval of the first Coordinator version. Otherwise, a silo of that version would count as stale
+    // and would not be notified of new silos.
     private const int MissedAliveLimit = 7;
 
     /// <summary>The interval at which a silo writes its IAmAlive heartbeat to the membership table.</summary>
     internal static readonly TimeSpan AliveInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The time without a heartbeat after which a silo's vote is no longer required to declare another silo dead.
+    /// The time without a heartbeat after which a silo counts as stale. Orleans does not require a stale silo's vote to
+    /// declare another silo dead.
     /// </summary>
     internal static readonly TimeSpan MaxSilence = MissedAliveLimit * AliveInterval;
 
@@ -58,12 +60,12 @@ public static class MembershipSettings
             // that pauses for only 2.3 s would then be declared dead.
             Property(MinProbeTimeout)?.SetValue(options, Probe);
             Property(MaxProbeTimeout)?.SetValue(options, Probe);
-            // A silo that was declared dead without being notified learns of it the next time that it reads the
+            // If a silo was declared dead but was not notified, the silo detects its status at the next read of the
             // membership table.
             options.TableRefreshTimeout = Refresh;
-            // When a silo has missed this many heartbeats, its vote is no longer required to declare another silo dead.
-            // A sole surviving silo can then declare the other silos dead. This is also the longest time that a
-            // starting silo waits for failed silos.
+            // A silo counts as stale after the configured number of missed heartbeats. Orleans does not require a stale
+            // silo's vote to declare another silo dead, so a sole surviving silo can declare all other silos dead. A
+            // starting silo also stops waiting for a failed silo after the same number of missed heartbeats.
             options.IAmAliveTablePublishTimeout = AliveInterval;
             options.NumMissedTableIAmAliveLimit = MissedAliveLimit;
             options.NumMissedProbesLimit = MissedProbes;
@@ -122,7 +124,7 @@ public static class MembershipSettings
 
     private static PropertyInfo? Property(string name) => typeof(ClusterMembershipOptions).GetProperty(name);
 
-    /// <summary>Logs a warning if the value exceeds the recommended one. A lower value is acceptable.</summary>
+    /// <summary>Logs a warning if a setting exceeds its recommended value. A lower value is acceptable.</summary>
     private static void Compare<T>(ILogger log, string setting, T value, T recommended)
         where T : IComparable<T>
     {

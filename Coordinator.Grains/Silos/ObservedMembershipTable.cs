@@ -4,12 +4,13 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Wraps the application's Orleans membership table so that wrong clocks cannot cause silos to be declared dead. All
+/// Wraps the application's Orleans membership table so that clock skew cannot cause silos to be declared dead. All
 /// reads and writes pass through <see cref="SiloSigns"/>.
 /// </summary>
 /// <remarks>
-/// Invariant: the stored rows are the same as an ordinary silo would store, with two exceptions. A process identifier
-/// is appended to the host name, and votes beyond those required to declare a silo dead are omitted.
+/// Invariant: this class stores the same rows as an ordinary silo, with two exceptions. A process identifier is
+/// appended to the host name. If a row has more votes than are required to declare the silo dead, the extra votes are
+/// omitted.
 /// </remarks>
 /// <param name="votesForDeath">The number of votes that declare a silo dead.</param>
 internal sealed class ObservedMembershipTable(IMembershipTable table, MembershipRollback rollback, SiloSigns signs, ILocalSiloDetails own, int votesForDeath)

@@ -1,9 +1,9 @@
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Counts the grain calls that must complete before a silo announces that it is stopping. If it is the last silo,
-/// Orleans cannot place grains after that announcement and logs an error for each call that would activate a grain.
-/// This type is thread-safe.
+/// Counts the grain calls that must complete before a silo announces that it is stopping. After the last silo makes
+/// this announcement, Orleans cannot place grains and logs an error for each call that would activate a grain. This
+/// type is thread-safe.
 /// </summary>
 internal sealed class OpenCalls
 {

@@ -5,9 +5,9 @@ using MemberStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Monitors whether this silo is still a member of the cluster. The other silos declare a silo dead if it is
-/// unresponsive for a few seconds. A silo that was only paused learns of this when it next reads the membership table,
-/// which can take a minute.
+/// Monitors whether this silo is still a member of the cluster. If a silo is unresponsive for a few seconds, the other
+/// silos declare that silo dead. A silo that was only paused does not detect the declaration until its next read of the
+/// membership table, which can be up to a minute later.
 /// </summary>
 /// <remarks>
 /// Invariant: after a long pause, the silo does not report itself as ready until it has read the membership table.
@@ -16,8 +16,8 @@ internal sealed class OwnMembershipMonitor(
     IClusterMembershipService membership, ISiloStatusOracle silos, TimeProvider time, ILogger log)
 {
     /// <summary>
-    /// The longest time for which the process can be paused without having to check its cluster membership afterward.
-    /// It is shorter than the time after which an unresponsive silo is declared dead.
+    /// If the process is paused for longer than this time, the silo must check that it is still a cluster member. This
+    /// time is shorter than the time after which an unresponsive silo is declared dead.
     /// </summary>
     internal static readonly TimeSpan MaxStill = TimeSpan.FromSeconds(2);
 
@@ -28,7 +28,8 @@ internal sealed class OwnMembershipMonitor(
     private TimeSpan Still => time.GetElapsedTime(Volatile.Read(ref _movedAt));
 
     /// <summary>
-    /// Returns the reason why this silo may no longer be a member, or <see langword="null"/> if it is one.
+    /// Returns the reason why this silo might no longer be a cluster member, or <see langword="null"/> if the silo is
+    /// still a member.
     /// </summary>
     public string? Doubt() =>
         silos.CurrentStatus == MemberStatus.Dead ? "The other silos have declared this silo dead."

@@ -22,9 +22,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     private readonly Dictionary<SiloAddress, View> _views = [];
 
     /// <summary>
-    /// Returns the version of the last status report that was applied from the silo, so that only later changes are
-    /// requested. Returns 0 to request a full report if there is no earlier report or the silo's cluster ID is still
-    /// unknown. Only a full report contains the cluster ID.
+    /// Returns the version of the last status report that was applied from the given silo. The caller uses the version
+    /// to request only later changes. The result is 0 if there is no earlier report or if the silo's cluster ID is
+    /// still unknown. Version 0 requests a full report, and only a full report contains the cluster ID.
     /// </summary>
     public long VersionOf(SiloAddress other)
     {
@@ -49,8 +49,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
         {
             if (!_views.TryGetValue(other, out View? view))
                 _views[other] = view = new View();
-            // Ignore the peers of a silo that runs a different cluster. The local peers are not in that cluster's
-            // membership, so they would appear to have left their groups and their rows would be deleted.
+            // Ignore the peers of a silo that belongs to a different Coordinator cluster. That cluster's groups do not
+            // list this silo's peers as members. This silo's peers would therefore appear to have left their groups,
+            // and their database rows would be deleted.
             if (facts is not null && (facts.Partial ? view.ClusterId : facts.ClusterId) is { IsEmpty: false } cluster && !IsOwn(cluster))
             {
                 // Log the conflict. Two clusters can exist if two silos started at the same time and neither saw the
@@ -103,8 +104,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     }
 
     /// <summary>
-    /// Returns the peers that are not active on this or any of the given silos, or <see langword="null"/> if one of
-    /// those silos has not reported yet.
+    /// Returns the peers that are active neither on this silo nor on any of the given silos. Returns
+    /// <see langword="null"/> if one of the given silos has not reported yet.
     /// </summary>
     public IReadOnlyList<PeerKey>? FindInactive(IEnumerable<SiloAddress> others)
     {
@@ -145,7 +146,8 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)
         .Select(view => (view.Key, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
-        // Skip reports without a state, which describe a peer whose grain is active but that is not running yet.
+        // Skip reports without a state. Such a report means that the peer's grain is active but the peer is not running
+        // yet.
         .Where(reported => reported.Fact is { State.Length: > 0 })
         .OrderByDescending(reported => reported.Fact!.Epoch)
         .Select(reported => new RemotePeer(reported.Key, reported.Stopping, reported.Fact!))
@@ -160,7 +162,9 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
 
         public Dictionary<int, GroupFact[]> Groups { get; } = [];
 
-        /// <summary>The ID of the silo's cluster, or an empty value if it has not found one yet.</summary>
+        /// <summary>
+        /// The ID of the silo's Coordinator cluster, or an empty value if the silo has not discovered its cluster yet.
+        /// </summary>
         public ByteString ClusterId { get; private set; } = ByteString.Empty;
 
         public bool Has(PeerKey key) => Of(key) is not null;

@@ -10,8 +10,8 @@ namespace Coordinator.Grains;
 internal sealed class SiloConnections(TimeProvider time)
 {
     /// <summary>
-    /// Connections that close sooner than this are ignored. Silos open short connections to check whether another silo
-    /// is listening, and each check would otherwise trigger more checks.
+    /// Connections that stay open for less than this time are ignored. Silos open short connections to check whether
+    /// another silo is listening, and each check would otherwise trigger more checks.
     /// </summary>
     private static readonly TimeSpan MaxDial = TimeSpan.FromSeconds(1);
 
@@ -31,11 +31,11 @@ internal sealed class SiloConnections(TimeProvider time)
         long startedAt = time.GetTimestamp();
         // Register on ConnectionClosed instead of waiting for next() to return, because Orleans returns from that call
         // long after the connection has closed.
-        using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => ReportWaitEnded(startedAt), null);
+        using CancellationTokenRegistration closed = connection.ConnectionClosed.UnsafeRegister(_ => ReportEnd(startedAt), null);
         await next(connection);
     });
 
-    private void ReportWaitEnded(long startedAt)
+    private void ReportEnd(long startedAt)
     {
         if (time.GetElapsedTime(startedAt) > MaxDial)
             Interlocked.Exchange(ref _nextEnd, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();

@@ -17,9 +17,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
     /// </summary>
     public SiloReport Report { get; set; } = new() { Program = ProgramVersion.Number };
 
-    /// <summary>
-    /// Adds this silo's name, URL and the information for operators to a status report that is sent to other silos.
-    /// </summary>
+    /// <summary>Adds this silo's name, URL and operator report to a status report for other silos.</summary>
     public void Introduce(SiloFacts facts)
     {
         facts.Report = Report;
@@ -39,7 +37,7 @@ internal sealed class SiloNames(OrleansGroups silo, string name)
             .Select(other => new SiloSecretKey(NameOf(other.Address, other.Facts), other.Facts.SecretKey)),
     ];
 
-    /// <summary>Adds the list of silos to the status, and the silo on which each peer is active.</summary>
+    /// <summary>Adds the list of silos to a group's status, and records on which silo each peer is active.</summary>
     public GroupStatus AddSilos(int group, GroupStatus status)
     {
         IReadOnlyList<(SiloAddress Address, SiloFacts Facts, bool IsReached)> others = silo.RemotePeers.Silos();

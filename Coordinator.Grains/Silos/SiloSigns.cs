@@ -63,8 +63,8 @@ internal sealed class SiloSigns(TimeProvider time)
         Copy(own, $"{own.HostName} {ProcessMark.Own}".TrimEnd(), own.StartTime, own.IAmAliveTime);
 
     /// <summary>
-    /// Prepares a membership row that Orleans has changed for writing. The host name and times that <see cref="Take"/>
-    /// converted are replaced with the originally stored values.
+    /// Converts a membership row that Orleans has changed back to the stored format before the row is written. The
+    /// method restores the original host name and times, which <see cref="Take"/> had converted.
     /// </summary>
     /// <param name="own">This silo's address. Only this silo's row keeps its new heartbeat time.</param>
     public MembershipEntry Restore(MembershipEntry changed, SiloAddress own)
@@ -80,13 +80,13 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Reduces the votes against a silo to fewer than are required to declare it dead. This silo's own vote is removed,
-    /// because Orleans casts it again each time.
+    /// Removes votes against a silo until too few remain to declare that silo dead. The local silo's vote is always
+    /// removed, because Orleans adds that vote again on each attempt.
     /// </summary>
     /// <remarks>
-    /// With clock skew, a row can have enough votes without being marked dead, because the second voter treated the
-    /// first vote as expired. Orleans treats such a row as an internal error and terminates the process. One wrong
-    /// clock would then terminate all other silos.
+    /// With clock skew, a membership row can have enough votes without being marked dead, because the second voter
+    /// treated the first vote as expired. Orleans treats such a row as an internal error and terminates the process.
+    /// One wrong clock would then terminate all other silos.
     /// </remarks>
     public static void LeaveUndecided(MembershipEntry reported, SiloAddress own, int votesForDeath)
     {
@@ -113,7 +113,10 @@ internal sealed class SiloSigns(TimeProvider time)
             return _signs.GetValueOrDefault(silo)?.Process is { } process && ProcessMark.HasEnded(process) is null;
     }
 
-    /// <summary>Returns whether the silo has written a heartbeat since this silo first read its row.</summary>
+    /// <summary>
+    /// Returns whether the given silo has written a heartbeat since the local silo first read the given silo's
+    /// membership row.
+    /// </summary>
     public bool Lives(SiloAddress silo)
     {
         lock (_gate)
@@ -137,9 +140,9 @@ internal sealed class SiloSigns(TimeProvider time)
     }
 
     /// <summary>
-    /// Estimates from the wall clocks how old a silo's heartbeat is when its row is first read. This avoids a long wait
-    /// for a silo that has been gone for hours. The estimate is capped, so that a live silo has time to write another
-    /// heartbeat before it counts as stale.
+    /// Estimates the age of a silo's heartbeat from wall-clock times when the silo's membership row is first read. The
+    /// estimate avoids a long wait for a silo that has been gone for hours. The estimate is capped, so that a live silo
+    /// has time to write another heartbeat before it counts as stale.
     /// </summary>
     private static TimeSpan AtFirst(MembershipEntry entry, DateTime now)
     {

@@ -6,8 +6,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The grain directory of the peers. Invariant: rows have the format of Orleans' ADO.NET directory, which earlier
-/// releases in the same cluster use on the same table.
+/// The grain directory of the peers. Invariant: rows have the same format as in the Orleans ADO.NET grain directory.
+/// Earlier Coordinator versions in the same cluster access this table through that directory.
 /// </summary>
 internal sealed class ActivationTable(NpgsqlDataSource tables, string cluster) : IGrainDirectory
 {

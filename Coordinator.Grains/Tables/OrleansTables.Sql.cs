@@ -114,7 +114,8 @@ public static partial class OrleansTables
         AND key_text = coalesce(CAST(@GrainIdExtensionString AS text), '')
         """;
 
-    // Every membership change also increments the version, so a writer that read an older version changes nothing.
+    // Every membership change also increments the table version. A write that is based on an older version therefore
+    // has no effect.
     internal static readonly (string Key, string Text)[] Queries =
     [
         ("MembershipReadAllKey",
@@ -163,8 +164,8 @@ public static partial class OrleansTables
         // Status 6 is Dead. Other rows are kept, because a joining silo may just be slow.
         ("CleanupDefunctSiloEntriesKey",
             "DELETE FROM member WHERE deployment = @DeploymentId AND alive_at < @IAmAliveTime AND status = 6"),
-        // Orleans providers that support this query use it instead of CleanupDefunctSiloEntriesKey. It deletes the row
-        // of one dead silo, unless the row has changed since the provider read it.
+        // An Orleans provider that supports this query uses the query instead of CleanupDefunctSiloEntriesKey. The
+        // query deletes the row of one dead silo, unless the row has changed since the provider read it.
         ("CleanupDefunctSiloEntryKey",
             $"""
             DELETE FROM member WHERE {OneMember} AND status = 6 AND alive_at = @IAmAliveTime AND started_at = @StartTime

@@ -8,10 +8,11 @@ using Npgsql;
 namespace Coordinator.Grains.Orleans;
 
 /// <summary>
-/// Installs the tables for the Orleans ADO.NET providers, whose packages do not include any. The providers read each
-/// query text from a table by key. Coordinator defines its own tables and queries in a separate schema.
+/// Installs the tables for the Orleans ADO.NET providers, because the provider packages include no table definitions.
+/// The providers read each query text from a table by key. Coordinator defines its own tables and queries in a separate
+/// schema.
 /// </summary>
-/// <remarks>Concurrent installations have the same result as a single one.</remarks>
+/// <remarks>Concurrent installations have the same result as a single installation.</remarks>
 public static partial class OrleansTables
 {
     /// <summary>The ADO.NET invariant name that the providers use for PostgreSQL.</summary>
@@ -59,8 +60,8 @@ public static partial class OrleansTables
 
     /// <summary>
     /// Creates a data source for occasional queries, which keeps no connection open. The caller disposes it.
-    /// &lt;inheritdoc cref="Source" path="/param"/&gt;
     /// </summary>
+    /// <inheritdoc cref="Source" path="/param"/>
     internal static NpgsqlDataSource UnpooledSource(string connectionString, NpgsqlDataSource? application)
     {
         NpgsqlConnectionStringBuilder builder = new(ConnectionString(connectionString)) { Pooling = false, Multiplexing = false };

@@ -4,11 +4,13 @@ using Coordinator.Silo.Hosting;
 
 namespace Coordinator.Silo.Backups;
 
-/// <summary>The folder that holds all backups, each in a subfolder that is named after its creation time.</summary>
+/// <summary>
+/// The folder that holds all backups. Each backup is a subfolder whose name is the backup's creation time.
+/// </summary>
 /// <remarks>
-/// A subfolder with such a name always holds a complete backup. A new subfolder gets that name only after it is
-/// written, and an old subfolder is renamed before it is deleted. Other files and backups of other clusters are never
-/// touched.
+/// A subfolder with a timestamp name always holds a complete backup. A new subfolder gets its timestamp name only after
+/// the backup is written. An old subfolder is renamed before it is deleted. This class never touches unrelated files or
+/// the backups of other clusters.
 /// </remarks>
 internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProvider time, ILogger logger)
 {
@@ -63,8 +65,8 @@ internal sealed class BackupFolder(BackupOptions options, Guid cluster, TimeProv
     }
 
     /// <summary>
-    /// Returns whether the backup belongs to this cluster. An unreadable backup is treated as another cluster's and is
-    /// therefore never deleted.
+    /// Returns whether the backup belongs to this cluster. An unreadable backup is assumed to belong to another cluster
+    /// and is therefore never deleted.
     /// </summary>
     private bool IsOwn(string backup)
     {

@@ -10,10 +10,10 @@ namespace Coordinator.Silo.Backups;
 
 /// <summary>Backs up all Raft groups whenever the newest backup is older than the backup interval.</summary>
 /// <remarks>
-/// Only the silo that leads the first group creates backups. An old backup is deleted only after a new one is complete,
-/// verified and on disk. The time of the next backup is derived from the contents of the backup folder. Silos that
-/// share the folder therefore create each backup once, and a restart or leader change neither repeats nor delays a
-/// backup.
+/// Only the silo that leads the first Raft group creates backups. An old backup is deleted only after a new backup is
+/// complete, verified and on disk. The time of the next backup is calculated from the backups in the folder. Silos that
+/// share the folder therefore do not create duplicate backups, and a restart or leader change does not repeat or delay
+/// a backup.
 /// </remarks>
 internal sealed class BackupSchedule : IAsyncDisposable
 {
@@ -73,8 +73,9 @@ internal sealed class BackupSchedule : IAsyncDisposable
     public bool IsOverdue => Age > Every * 2 && _isBackupOwner();
 
     /// <summary>
-    /// Stops the schedule, cancels a running backup and removes its files. If the backup does not stop promptly, for
-    /// example while it verifies a large file, this method returns anyway and a later backup removes the files.
+    /// Stops the schedule, cancels a running backup and removes that backup's files. A backup might not stop promptly,
+    /// for example while it verifies a large file. In that case, this method returns without waiting, and a later
+    /// backup removes the files.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -95,8 +96,8 @@ internal sealed class BackupSchedule : IAsyncDisposable
                     await MakeIfDueAsync();
                     Failure = null;
                 }
-                // Catch every exception to keep the schedule running. If it stopped, operators would not notice until
-                // they needed a backup.
+                // Catch every exception to keep the schedule running. If the schedule stopped, operators would not
+                // notice until they needed a backup.
                 catch (Exception e) when (!_stopping.IsCancellationRequested)
                 {
                     pause = RetryDelay;
@@ -108,7 +109,7 @@ internal sealed class BackupSchedule : IAsyncDisposable
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // An interrupted backup is harmless. The silo that leads the first group next checks the backup folder and
+            // An interrupted backup is harmless. The next leader of the first Raft group checks the backup folder and
             // creates a backup if one is due.
         }
     }

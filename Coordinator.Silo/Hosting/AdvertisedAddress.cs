@@ -6,8 +6,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Determines the address at which other silos reach this silo when the options do not specify one. The address is
-/// derived from the address on which the silo serves clients.
+/// Determines the address that other silos use to reach this silo, if no such address is configured. The result is
+/// based on the address on which this silo listens for clients.
 /// </summary>
 internal static class AdvertisedAddress
 {
@@ -40,8 +40,8 @@ internal static class AdvertisedAddress
         hasV6);
 
     /// <summary>
-    /// Chooses the first IPv4 address. If there is none, as in some container clusters, chooses the first IPv6 address
-    /// that is not link-local.
+    /// Chooses the first IPv4 address. Some container clusters have no IPv4 addresses. In that case, the method chooses
+    /// the first IPv6 address that is not link-local.
     /// </summary>
     internal static IPAddress? Choose(IEnumerable<IPAddress> addresses, bool hasV6) => addresses
         .Where(address => !IPAddress.IsLoopback(address) && (address.AddressFamily == AddressFamily.InterNetwork || (hasV6 && !address.IsIPv6LinkLocal)))

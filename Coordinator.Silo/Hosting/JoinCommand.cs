@@ -9,8 +9,8 @@ namespace Coordinator.Silo.Hosting;
 internal static class JoinCommand
 {
     /// <summary>
-    /// The options that are not copied to the new silo's command line, because they are specific to one silo, apply
-    /// only to the first start, or may contain a password.
+    /// The options that are not copied to the new silo's command line. Each of these options is specific to one silo,
+    /// applies only to the first start, or may contain a password.
     /// </summary>
     private static readonly string[] Own =
     [

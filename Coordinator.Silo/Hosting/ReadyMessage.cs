@@ -32,16 +32,16 @@ internal static class ReadyMessage
         };
         string? token = TokenFile(options);
         if (!options.RequireAuthentication || (container is not null && token != OperatorTokenFile.PathIn(options.DataFolder)))
-            // There is no token file to show or copy. A user who mounted a token file into the container already has
-            // the token.
+            // The message needs no token file. Either authentication is disabled, or the user mounted the token file
+            // into the container and already has the token.
             token = null;
         // In older versions of PowerShell, "curl" is an alias for another command.
         string curl = isPowerShell ? "curl.exe -s" : "curl -s";
         // Do not rely on the system trust store, which may not contain the certificate's issuer.
         if (options.Certificate is not null)
             curl += authority is null ? "k" : $" --cacert {Named(authority)}";
-        // On Windows, curl checks for certificate revocation by default, and the check fails with a certificate
-        // authority that is only a local file.
+        // On Windows, curl checks for certificate revocation by default. That check fails for a private certificate
+        // authority, which exists only as a local file.
         if (isPowerShell && authority is not null)
             curl += " --ssl-no-revoke";
         if (options.RequireAuthentication)
@@ -75,8 +75,8 @@ internal static class ReadyMessage
 
     /// <summary>
     /// Finds the certificate authority file that the "certificates" command writes next to the server certificate.
-    /// Returns null if the file is missing, if its authority did not issue the certificate, or if the certificate is
-    /// for another host name.
+    /// Returns null if the file is missing, if that authority did not issue the server certificate, or if the server
+    /// certificate does not match the host name.
     /// </summary>
     private static string? AuthorityBeside(CertificateOptions certificate, string host)
     {

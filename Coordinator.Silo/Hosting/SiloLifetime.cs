@@ -100,8 +100,8 @@ internal sealed class SiloLifetime : IDisposable
     }
 
     /// <summary>
-    /// Opens the data folder. By default, a silo that was started with --join gets a sibling of the first silo's data
-    /// folder and a port just above the first silo's port.
+    /// Opens the data folder. If the silo was started with --join, the default data folder is next to the first silo's
+    /// data folder, and the default port is slightly higher than the first silo's port.
     /// </summary>
     private static DataFolder OpenFolder(IConfiguration configuration, ref CoordinatorOptions options)
     {
@@ -141,9 +141,9 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (StartupException) when (signals.Stopping.WaitHandle.WaitOne(SignalDelay))
         {
-            // A stop signal to the process group also kills the child processes that start PostgreSQL. Their failure
-            // can be observed before the signal, so the filter waits briefly for the signal and then treats the failure
-            // as a normal stop.
+            // A stop signal to the process group also kills the child processes that start PostgreSQL. The resulting
+            // startup error can arrive before the signal does. The exception filter therefore waits briefly for the
+            // signal. If the signal arrives, the error is treated as a normal stop.
             _logger.Stopping(signals.Reason);
         }
         finally
@@ -215,7 +215,7 @@ internal sealed class SiloLifetime : IDisposable
 
     /// <summary>
     /// Logs a warning if the data folder was copied from another location. The check applies only if the folder
-    /// contains the silo's private database, because only then does a copy duplicate the cluster.
+    /// contains the silo's private database. Copying any other data folder does not duplicate the cluster.
     /// </summary>
     private void NoteOrigin()
     {
@@ -249,8 +249,9 @@ internal sealed class SiloLifetime : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The address file could not be updated. If the disk is full, the disk check reports that. Clients are
-            // still served, but health checks that use the file fail, so a process supervisor may restart the silo.
+            // The address file could not be updated. If the cause is a full disk, the disk check reports it. The silo
+            // still serves clients. However, health checks that read the address file fail, so a process supervisor may
+            // restart the silo.
         }
     }
 
@@ -266,8 +267,8 @@ internal sealed class SiloLifetime : IDisposable
                 await (await Task.WhenAny(group.Failed, Task.Delay(ReadyInterval, stopping)));
             return group;
         }
-        // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error that says
-        // so. Mention TLS as a likely cause.
+        // A silo without TLS cannot communicate with silos that require TLS, and neither side gets an error about the
+        // mismatch. Mention TLS in the message as a likely cause.
         catch (StartupException e) when (e.ExitCode == ExitCode.DeclaredDead && _options.Orleans?.Tls is OrleansTlsMode.None or OrleansTlsMode.Accept)
         {
             throw new StartupException(
@@ -334,8 +335,8 @@ internal sealed class SiloLifetime : IDisposable
         return connectionString;
     }
 
-    // Stop client requests and backups first, then the Raft peers that serve them, and then PostgreSQL. Each step gets
-    // a share of the shutdown timeout in StopSignals, and each step runs even if the previous step fails.
+    // Stop client requests and backups first, then the Raft peers, and then PostgreSQL. Each step gets a share of the
+    // shutdown timeout that StopSignals defines. Each step runs even if the previous step fails.
     private async Task StopAsync()
     {
         _manager.NotifyStopping();

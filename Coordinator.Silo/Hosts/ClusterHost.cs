@@ -93,8 +93,8 @@ internal sealed class ClusterHost : SiloHost
         await _joining;
         if (_groups is not null)
             await _groups.HandOverAsync();
-        // Stop the peers before closing the links. Other silos treat a closed link as a sign that this silo is gone, so
-        // its peers must not send messages afterward.
+        // Stop the Raft peers before closing the links to other silos. When a link closes, the other silo assumes that
+        // this silo has stopped, so this silo's peers must not send any more messages.
         if (_groups is not null)
             await _groups.DisposeAsync();
         if (_links is not null)

@@ -65,7 +65,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
 
     /// <summary>
     /// Reconnects to the other silo whenever the link is down, until <paramref name="stopping"/> is canceled. If the
-    /// other silo is the one that must open the link, this silo only performs a handshake that prompts it to connect.
+    /// other silo is responsible for opening the link, this silo only performs a handshake that prompts the other silo
+    /// to connect.
     /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -86,8 +87,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     }
 
     /// <summary>
-    /// Decides whether to accept an incoming connection that has authenticated as the other silo. If the connection is
-    /// accepted and opens the link, this method runs it until it ends.
+    /// Decides whether to accept an authenticated incoming connection from the other silo. If an accepted connection
+    /// opens the link, this method serves the connection until it closes.
     /// </summary>
     public async Task AcceptAsync(
         HandshakeResult handshake, Func<(LinkRefusal, string), Task> sendVerdict, CancellationToken deadline, CancellationToken stopping)
@@ -137,7 +138,8 @@ internal sealed class SiloLink(LinkContext context, LinkPeer peer)
     {
         LinkConnection connection = new(handshake, context, _counters);
         long since = context.Time.GetTimestamp();
-        // Hold the lock, so that a concurrent call to Tell cannot send a newer silo status before this one.
+        // Hold the lock, so that a concurrent call to `SiloLinks.Tell` cannot send a newer silo status before this
+        // method sends the current status.
         lock (_reporting)
         {
             _current = connection;

@@ -50,8 +50,8 @@ public sealed class SiloLinks : IAsyncDisposable
 
     /// <summary>
     /// Gets or sets the cluster id, which is empty until the cluster has been bootstrapped. The handshake rejects a
-    /// silo that has a different cluster id. Links that are already open are not checked again here. For those links,
-    /// the id is reported in <see cref="SiloFacts.ClusterId"/>.
+    /// silo that has a different cluster id. Setting this property does not recheck open links. Silos on open links
+    /// report their cluster id in <see cref="SiloFacts.ClusterId"/> instead.
     /// </summary>
     public Guid ClusterId
     {
@@ -137,9 +137,9 @@ public sealed class SiloLinks : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the link to a silo. A Raft group can have a member on a silo that is not in this silo's configuration,
-    /// because that machine was removed or the configuration is outdated. For such a silo, this method returns a link
-    /// that never connects instead of throwing, so that the local peers keep running.
+    /// Returns the link to a silo. If the silo is not in the local configuration, this method does not throw. It
+    /// returns a link that never connects, so that the local peers keep running. A Raft group can have a member on such
+    /// a silo if the machine was removed or the configuration is outdated.
     /// </summary>
     private SiloLink LinkWith(string silo) => _links.TryGetValue(silo, out SiloLink? link)
         ? link

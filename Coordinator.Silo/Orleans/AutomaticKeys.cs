@@ -7,9 +7,9 @@ using Npgsql;
 namespace Coordinator.Silo.Orleans;
 
 /// <summary>
-/// Secures the Orleans connections of a new cluster with automatically generated keys (<see cref="InstanceKeys"/>) if
-/// the ports would otherwise be open to the network without the operator's consent. The first server makes this
-/// decision for the whole cluster and stores it in the database. A cluster that already had members stays unencrypted,
+/// Secures the Orleans connections of a new cluster with automatically generated keys (<see cref="InstanceKeys"/>). The
+/// keys are used if the Orleans ports would otherwise be open to the network without the operator's consent. The first
+/// server decides for the whole cluster and stores the decision in the database. An existing cluster stays unencrypted,
 /// because some members may run an earlier version without this feature.
 /// </summary>
 internal static class AutomaticKeys
@@ -67,15 +67,15 @@ internal static class AutomaticKeys
     }
 
     /// <summary>
-    /// Stores in the database whether the cluster uses automatically generated keys, unless that is already stored.
-    /// Concurrent callers get the same result.
+    /// Stores in the database whether the cluster uses automatically generated keys. An existing decision is not
+    /// overwritten, and concurrent callers get the same result.
     /// </summary>
     /// <returns>Whether the cluster uses the keys.</returns>
     internal static async Task<bool> DecideAsync(NpgsqlDataSource tables, bool wanted, CancellationToken cancellationToken)
     {
-        // Store the decision as a row of the OrleansQuery table, where Orleans ignores unknown keys. A new table would
-        // prevent restoring a dump from an earlier version, because "pg_restore --clean" cannot drop a schema that
-        // contains a table missing from the dump.
+        // Store the decision as a row of the OrleansQuery table, where Orleans ignores unknown keys. With a new table,
+        // a dump from an earlier version could not be restored. "pg_restore --clean" cannot drop a schema if the schema
+        // contains a table that is not in the dump.
         await using NpgsqlCommand decide = tables.CreateCommand(
             """
             INSERT INTO OrleansQuery AS stored (QueryKey, QueryText)

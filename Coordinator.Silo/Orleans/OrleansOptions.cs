@@ -6,8 +6,7 @@ namespace Coordinator.Silo.Orleans;
 internal sealed record OrleansOptions : OrleansHostOptions
 {
     /// <summary>
-    /// The URL at which clients reach this silo, as other silos report it to clients, or null to use the listen
-    /// address.
+    /// The URL that other silos give to clients for reaching this silo, or null to use the listen address.
     /// </summary>
     public Uri? Url { get; init; }
 

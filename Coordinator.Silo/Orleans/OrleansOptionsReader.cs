@@ -15,12 +15,12 @@ internal static class OrleansOptionsReader
 
     /// <summary>Reads the Orleans options.</summary>
     /// <param name="certificate">
-    /// The server certificate. A certificate authority file in the same folder, which the "certificates" command
-    /// creates, is used as the default authority.
+    /// The server certificate. If the "certificates" command created a certificate authority file in the certificate's
+    /// folder, that file is the default authority.
     /// </param>
     /// <param name="isGuarded">
-    /// Whether other machines can reach the silo and clients must authenticate. If so, TLS between silos is required by
-    /// default.
+    /// Whether the silo is reachable from other machines and requires client authentication. If so, TLS between silos
+    /// is required by default.
     /// </param>
     public static OrleansOptions Read(SettingReader settings, CertificateOptions? certificate, bool isGuarded)
     {

@@ -30,9 +30,9 @@ internal enum OrleansTlsMode
 }
 
 /// <summary>
-/// Configures mutual TLS for an Orleans silo, so that silos and Orleans clients need a certificate from the same
-/// certificate authority. It also supports modes that accept both TLS and plaintext, because Orleans' built-in TLS
-/// would require stopping the whole cluster to enable it.
+/// Configures mutual TLS for an Orleans silo. Silos and Orleans clients then need a certificate from the same
+/// certificate authority. This class also supports modes that accept both TLS and plaintext, because enabling the
+/// built-in TLS of Orleans would require stopping the whole cluster.
 /// </summary>
 internal static class OrleansTls
 {
@@ -54,18 +54,20 @@ internal static class OrleansTls
 
     /// <summary>Adds TLS to the silo's Orleans connections.</summary>
     /// <param name="authority">
-    /// The PEM file of the certificate authority for silos and Orleans clients. It is read again for each connection.
+    /// The PEM file of the certificate authority for silos and Orleans clients. The file is read again for each
+    /// connection.
     /// </param>
     /// <param name="names">
-    /// The host names of which a remote certificate must match at least one. If empty, any name is accepted.
+    /// The allowed host names. A remote certificate must match at least one name. If the list is empty, any name is
+    /// accepted.
     /// </param>
     public static void Use(
         SiloConnectionOptions connections, OrleansTlsMode mode, ServerCertificate certificate, string authority, IReadOnlyList<string> names)
     {
         TlsOptions tls = new()
         {
-            // Orleans requires a certificate selector and checks the key usage of its result. The certificate that is
-            // actually presented is set in OnAuthenticateAsServer below.
+            // Orleans requires a certificate selector and checks the key usage of the selected certificate. However,
+            // OnAuthenticateAsServer below sets the certificate that the silo actually presents.
             LocalServerCertificateSelector = (_, _) => certificate.Current.TargetCertificate,
             RemoteCertificateMode = RemoteCertificateMode.RequireCertificate,
             ClientCertificateMode = RemoteCertificateMode.AllowCertificate,

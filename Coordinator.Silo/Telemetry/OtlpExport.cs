@@ -13,8 +13,8 @@ namespace Coordinator.Silo.Telemetry;
 internal static class OtlpExport
 {
     /// <summary>
-    /// The lowest value used for the cardinality limit of a metric. The limit is raised if the process has more peers,
-    /// because a gauge can have one series per peer.
+    /// The minimum limit on the number of time series per metric (the cardinality limit). The limit is raised for a
+    /// process with many peers, because a gauge can have one series per peer.
     /// </summary>
     private const int MinSeries = 2_000;
 

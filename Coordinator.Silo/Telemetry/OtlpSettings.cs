@@ -44,8 +44,8 @@ internal sealed class OtlpSettings
     public IReadOnlyDictionary<string, string?> Values => _values;
 
     /// <summary>
-    /// Descriptions of settings that have no effect, with the allowed values. They do not include potentially secret
-    /// values.
+    /// Messages that describe each ignored setting and its allowed values. The messages omit setting values that might
+    /// be secret.
     /// </summary>
     public IReadOnlyList<string> Unused => _unused;
 
@@ -68,7 +68,8 @@ internal sealed class OtlpSettings
         }
         string named = _values.ContainsKey(own) ? own : Endpoint;
         if (!_values.TryGetValue(named, out string? endpoint))
-            return chosen is not null; // The exporter then uses its default endpoint on this machine.
+            // If "otlp" is selected without an endpoint, the exporter uses its default endpoint on this machine.
+            return chosen is not null;
         if (Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https" && uri.Host.Length > 0)
             return true;
         string problem = $"{named} is \"{endpoint}\": expected a URL such as http://collector:4317";

@@ -118,7 +118,7 @@ public sealed class ArrowsTests
             "System.Runtime", "System.Collections", "System.Linq", "System.Memory", "System.Runtime.InteropServices",
             "System.Runtime.Extensions", "System.Numerics.Vectors", "Google.Protobuf", "Coordinator.Raft",
             "Coordinator.Contracts", "System.Runtime.Intrinsics", "System.Text.Encoding.Extensions",
-            // Needed for hashing. An analyzer bans the random number APIs of this assembly.
+            // System.Security.Cryptography is allowed for hashing. An analyzer bans its random number APIs.
             "System.Security.Cryptography",
         ];
         IEnumerable<string> referenced = inAssembly.Assembly.GetReferencedAssemblies().Select(name => name.Name!);

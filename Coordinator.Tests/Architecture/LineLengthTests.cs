@@ -8,7 +8,7 @@ public sealed class LineLengthTests
     private const string RawQuotes = "\"\"\"";
 
     [Fact]
-    public void Code_and_comments_stay_within_their_line_limits()
+    public void Code_and_comment_lines_do_not_exceed_the_maximum_length()
     {
         string[] files = [.. RepositoryRoot.Files().Where(file => Path.GetExtension(file) == ".cs")];
 

@@ -11,7 +11,7 @@ public sealed partial class NamespacesTests
     private static readonly string[] Projects = RepositoryRoot.Projects;
 
     [Fact]
-    public void A_namespace_names_only_folders_that_contain_its_files()
+    public void A_namespace_matches_the_folder_path_of_its_files()
     {
         string[] strays = [.. Projects.SelectMany(StraysOf)];
 
@@ -46,7 +46,10 @@ public sealed partial class NamespacesTests
     [GeneratedRegex(@"^public [\w ]*\b(class|record|struct|interface|enum|delegate) ", RegexOptions.Multiline)]
     private static partial Regex PublicType();
 
-    /// <summary>Marks the files of types whose full name Orleans sends to other servers or stores.</summary>
+    /// <summary>
+    /// Matches the <c>Alias</c> attribute. Orleans stores the full name of a type with this attribute or sends the name
+    /// to other servers.
+    /// </summary>
     [GeneratedRegex(@"^\[Alias\(", RegexOptions.Multiline)]
     private static partial Regex OrleansAlias();
 }

@@ -16,7 +16,7 @@ public sealed class PackagesTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_package_depends_only_on_packable_projects_and_minimum_package_versions(string name)
+    public void Package_dependencies_are_packable_projects_or_packages_with_a_minimum_version(string name)
     {
         XDocument project = Packages[name];
         Assert.All(project.Descendants("ProjectReference").Where(reference => reference.Attribute("ReferenceOutputAssembly")?.Value != "false"), reference =>

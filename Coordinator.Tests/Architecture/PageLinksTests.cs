@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace Coordinator.Tests.Architecture;
 
 /// <summary>
-/// Checks that the files and headings that documentation pages link to exist, and that every page mentioned in code,
-/// scripts or templates exists.
+/// Checks that every link in the documentation points to an existing file and heading. Also checks that code, scripts
+/// and templates mention only existing pages.
 /// </summary>
 public sealed partial class PageLinksTests
 {

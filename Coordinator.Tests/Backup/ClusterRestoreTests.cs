@@ -22,7 +22,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void Missing_duplicate_and_extra_groups_and_mixed_clusters_are_reported()
+    public void Restore_validation_reports_an_incomplete_or_inconsistent_set_of_snapshot_files()
     {
         Assert.Contains("group 1 is missing", Problem(Groups, Files[0], Files[2]), StringComparison.Ordinal);
         Assert.Contains("groups 1, 2 are missing", Problem(Groups, Files[0]), StringComparison.Ordinal);
@@ -46,7 +46,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void The_restored_log_starts_above_every_file_index_and_not_below_the_clock_or_the_floor_option()
+    public void The_restored_log_starts_at_the_highest_of_the_next_snapshot_index_the_clock_and_the_floor_option()
     {
         long highest = Files.Max(file => Math.Max(file.Header.Index, file.Header.Revision));
         DateTimeOffset now = DateTimeOffset.UnixEpoch.AddSeconds(2);
@@ -68,7 +68,7 @@ public sealed class ClusterRestoreTests
     }
 
     [Fact]
-    public void A_restore_is_rejected_if_its_grace_period_is_too_short_for_a_lock_holder_in_a_snapshot_file()
+    public void A_restore_is_rejected_if_a_saved_lock_could_outlast_the_grace_period()
     {
         SnapshotFile[] files = [Files[0], Files[1], Of(2, isHeld: true)];
         Assert.Null(new ClusterRestore { Files = files }.Problem(Groups));

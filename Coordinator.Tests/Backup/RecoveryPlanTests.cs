@@ -20,7 +20,7 @@ public sealed class RecoveryPlanTests
     private static readonly PeerId[] Five = [.. Enumerable.Range(1, 5).Select(id => new PeerId(id))];
 
     [Fact]
-    public void The_log_with_the_later_term_is_chosen_and_its_tail_counts_as_possibly_committed()
+    public void Recovery_chooses_the_log_with_the_latest_term()
     {
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1, 2), Peer(2, commit: 12, 1, 1));
 
@@ -33,7 +33,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void A_longer_log_with_an_older_term_is_dropped_from_the_first_conflicting_entry()
+    public void Recovery_drops_the_conflicting_entries_of_a_longer_log_with_an_older_term()
     {
         RecoveryPlan plan = Plan(Peer(1, commit: 11, 1, 1, 1, 1), Peer(2, commit: 11, 1, 2));
 
@@ -66,7 +66,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Recovery_from_a_database_with_several_groups_requires_the_group_option_and_plans_only_that_group()
+    public void Recovery_requires_the_group_option_if_the_database_has_several_groups()
     {
         Survivor first = Peer(1, commit: 11, 1, 1), other = Peer(1, commit: 11, 1);
         (int one, int two) = (first.Key.Group, first.Key.Group + 1);
@@ -121,7 +121,7 @@ public sealed class RecoveryPlanTests
     }
 
     [Fact]
-    public void Two_lost_voters_of_four_could_not_have_committed_on_their_own()
+    public void Recovery_assumes_that_two_lost_voters_out_of_four_could_not_commit_an_entry()
     {
         PeerId[] four = [.. Five.Take(4)];
         RecoveryPlan plan = Plan(Peer(1, 11, four, 1), Peer(2, 11, four, 1));

@@ -27,7 +27,7 @@ public sealed class SaveAndRestoreTests(PostgresServer server) : EmbeddedGroupSc
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_restored_group_keeps_the_configuration_and_grants_higher_tokens_after_the_grace_period()
+    public async Task A_restored_group_keeps_its_configuration_and_issues_higher_fencing_tokens()
     {
         CommandAnswer put = await PutAsync("colour");
         long session = await CreateSessionAsync(ttlUs: 2_000_000);

@@ -18,18 +18,18 @@ public sealed class AcquireTests
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         _host.Pass(TimeSpan.FromSeconds(2));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(3_000_000, _host.Take().Command.AcquireLock.WaitUs);
     }
 
     [Fact]
-    public void An_acquire_request_whose_timeout_elapsed_before_it_was_sent_is_still_tried_once()
+    public void An_acquire_request_is_still_tried_once_if_it_times_out_before_being_sent()
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(1)));
         _host.Pass(TimeSpan.FromSeconds(1.5));
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(0, _host.Take().Command.AcquireLock.WaitUs);
     }
 
@@ -46,7 +46,7 @@ public sealed class AcquireTests
     public void An_acquire_completes_as_not_acquired_when_the_server_reports_it()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Response(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
+        _host.Respond(frame, new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -54,21 +54,21 @@ public sealed class AcquireTests
     public void An_acquire_request_stays_pending_when_the_server_reports_that_it_is_queued()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Response(frame, Outcome.Queued);
+        _host.Respond(frame, Outcome.Queued);
         Assert.Empty(_host.Completed);
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void A_timed_out_acquire_request_reports_not_acquired_only_after_the_server_confirms_the_cancellation()
+    public void An_acquire_timeout_is_reported_only_after_the_server_confirms_the_cancellation()
     {
         var (caller, cancel) = TimeOut();
         Assert.False(cancel.Command.CancelWait.ReleaseIfGranted);
         Assert.Equal(1, cancel.Command.CancelWait.RequestId);
         Assert.Equal(2, cancel.Command.RequestId);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.Response(cancel, Outcome.Cancelled);
+        _host.Respond(cancel, Outcome.Cancelled);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -76,7 +76,7 @@ public sealed class AcquireTests
     public void A_lock_granted_before_the_cancel_request_arrives_is_returned_to_the_caller()
     {
         var (caller, cancel) = TimeOut();
-        _host.Response(cancel, Outcome.Granted, 42);
+        _host.Respond(cancel, Outcome.Granted, 42);
         Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
     }
 
@@ -88,11 +88,11 @@ public sealed class AcquireTests
         _host.Connect();
         ClientFrame again = _host.TakeNext(frame => frame.Command is { CancelWait: not null });
         Assert.Equal(cancel, again);
-        _host.Response(again, ErrorCode.NoQuorum);
+        _host.Respond(again, ErrorCode.NoQuorum);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         again = _host.TakeNext(frame => frame.Command is { CancelWait: not null });
         Assert.Equal(cancel, again);
-        _host.Response(again, Outcome.Cancelled);
+        _host.Respond(again, Outcome.Cancelled);
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -104,7 +104,7 @@ public sealed class AcquireTests
         Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
-        _host.Response(cancel, Outcome.Cancelled);
+        _host.Respond(cancel, Outcome.Cancelled);
         AssertNothingIsOpen();
     }
 
@@ -116,8 +116,8 @@ public sealed class AcquireTests
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
-        _host.Response(frame, Outcome.Granted, 42);
-        _host.Response(cancel, outcome, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
+        _host.Respond(cancel, outcome, 42);
         Assert.Empty(_host.Sent);
         AssertNothingIsOpen();
     }
@@ -128,17 +128,17 @@ public sealed class AcquireTests
         var (operation, _, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
-        _host.Response(frame, Outcome.Granted, 42);
-        // The client must not let the cluster discard the result of the acquire request before the cancel request has a
-        // response.
+        _host.Respond(frame, Outcome.Granted, 42);
+        // The cluster must keep the result of the acquire request until the cancel request has a response, so the
+        // client must not acknowledge that result yet.
         _host.Submit(new AcquireOperation("another", TimeSpan.Zero));
         ClientFrame other = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(frame.Command.RequestId, other.Command.AnsweredBelow);
-        _host.Response(other, ErrorCode.LockNotAcquired);
-        _host.Response(cancel, ErrorCode.NotWaiting);
+        _host.Respond(other, ErrorCode.LockNotAcquired);
+        _host.Respond(cancel, ErrorCode.NotWaiting);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(42, release.Command.ReleaseLock.Token);
-        _host.Response(release, Outcome.Released);
+        _host.Respond(release, Outcome.Released);
         AssertNothingIsOpen();
     }
 
@@ -148,25 +148,25 @@ public sealed class AcquireTests
         AcquireOperation? operation = null;
         var (_, cancel) = TimeOut(started => operation = started);
         _host.Cancel(operation!);
-        _host.Response(cancel, Outcome.Granted, 42);
+        _host.Respond(cancel, Outcome.Granted, 42);
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLock).Command.ReleaseLock.Token);
     }
 
     [Fact]
-    public void If_a_cancel_request_finds_no_waiter_the_client_resends_the_acquire_request_and_cancels_again()
+    public void The_client_resends_the_acquire_request_if_its_cancel_request_finds_no_waiter()
     {
         var (operation, _, acquire) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
-        _host.Response(acquire, ErrorCode.NoQuorum);
+        _host.Respond(acquire, ErrorCode.NoQuorum);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        // An earlier copy of the acquire request may still reach the log. The client resends the request so that it
-        // either gets a result or has a wait that it can cancel.
-        _host.Response(cancel, ErrorCode.NotWaiting);
+        // An earlier copy of the acquire request may still reach the log. The client therefore resends the request,
+        // which then either completes or becomes a wait that the client can cancel.
+        _host.Respond(cancel, ErrorCode.NotWaiting);
         Assert.Equal(acquire, _host.Take());
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         ClientFrame second = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal(3, second.Command.RequestId);
-        _host.Response(second, Outcome.Cancelled);
+        _host.Respond(second, Outcome.Cancelled);
         AssertNothingIsOpen();
     }
 
@@ -186,7 +186,7 @@ public sealed class AcquireTests
     public void Canceling_after_the_grant_has_no_effect()
     {
         var (operation, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         _host.Cancel(operation);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Sent);
@@ -197,11 +197,11 @@ public sealed class AcquireTests
     {
         var (_, caller, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7 } });
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal((8, 1), (again.Command.SessionId, again.Command.RequestId));
-        _host.Response(again, Outcome.Granted, 50);
+        _host.Respond(again, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -231,7 +231,7 @@ public sealed class AcquireTests
     [InlineData(1, 2)]
     [InlineData(5, 5)]
     [InlineData(60, 10)]
-    public void Without_a_connection_an_acquire_request_fails_after_its_timeout_clamped_to_between_2_and_10_seconds(int wait, int end)
+    public void An_acquire_request_without_a_connection_times_out_after_2_to_10_seconds(int wait, int end)
     {
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(wait)));
         _host.Disconnect("refused");
@@ -276,11 +276,11 @@ public sealed class AcquireTests
     public void An_acquire_request_is_sent_again_if_another_party_canceled_its_wait()
     {
         var (_, caller, frame) = _host.StartAcquire(FiveSeconds);
-        _host.Response(frame, Outcome.Cancelled);
+        _host.Respond(frame, Outcome.Cancelled);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(2, again.Command.RequestId);
-        _host.Response(again, Outcome.Granted, 42);
+        _host.Respond(again, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -290,13 +290,13 @@ public sealed class AcquireTests
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
         ClientFrame release = _host.Take();
-        _host.Response(release, ErrorCode.NoQuorum);
+        _host.Respond(release, ErrorCode.NoQuorum);
         _host.Disconnect();
         _host.PassTicking(TimeSpan.FromSeconds(9));
         Assert.Empty(_host.Lost);
         _host.Connect();
         Assert.Equal(release, _host.TakeNext(frame => frame.Command is not null));
-        _host.Response(release, Outcome.Released);
+        _host.Respond(release, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
     }
 
@@ -308,7 +308,7 @@ public sealed class AcquireTests
     {
         var (holding, _) = _host.AcquireNow();
         object caller = _host.Submit(new ReleaseOperation(holding));
-        _host.Response(_host.Take(), error);
+        _host.Respond(_host.Take(), error);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
     }
 
@@ -318,7 +318,7 @@ public sealed class AcquireTests
         var (holding, _) = _host.AcquireNow();
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take();
-        _host.Response(first, ErrorCode.Internal);
+        _host.Respond(first, ErrorCode.Internal);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(first.Command.RequestId + 1,
             _host.Take(Command.OperationOneofCase.ReleaseLock).Command.RequestId);
@@ -336,7 +336,7 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void Callers_of_one_client_queue_locally_and_the_next_acquire_request_directly_follows_the_release()
+    public void Releasing_a_lock_immediately_sends_the_next_acquire_request_from_the_local_queue()
     {
         var (holding, _) = _host.AcquireNow();
         object second = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
@@ -344,7 +344,7 @@ public sealed class AcquireTests
         Assert.Empty(_host.Sent);
         _host.Submit(new ReleaseOperation(holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
         Assert.IsType<Completion.Acquired>(_host.Completed[second]);
         Assert.False(_host.Completed.ContainsKey(third));
     }
@@ -356,9 +356,9 @@ public sealed class AcquireTests
         object next = _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
         _host.Submit(new ReleaseOperation(holding));
         _host.Take();
-        _host.Response(_host.Take(), ErrorCode.LockAlreadyHeld);
+        _host.Respond(_host.Take(), ErrorCode.LockAlreadyHeld);
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 43);
         Assert.IsType<Completion.Acquired>(_host.Completed[next]);
     }
 
@@ -377,14 +377,14 @@ public sealed class AcquireTests
     }
 
     [Fact]
-    public void The_next_acquire_request_for_a_lock_waits_until_the_cancellation_of_the_previous_one_is_confirmed()
+    public void A_new_acquire_request_waits_until_the_previous_cancellation_is_confirmed()
     {
         var (operation, _, _) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Cancel(operation);
         ClientFrame cancel = _host.Take();
         _host.Submit(new AcquireOperation("orders/42", Timeout.InfiniteTimeSpan));
         Assert.Empty(_host.Sent);
-        _host.Response(cancel, Outcome.Cancelled);
+        _host.Respond(cancel, Outcome.Cancelled);
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
@@ -409,7 +409,7 @@ public sealed class AcquireTests
         _host.Shutdown();
         bool hasSession = _host.Sent.TryDequeue(out ClientFrame? end);
         if (hasSession)
-            _host.Response(end!, Outcome.Done);
+            _host.Respond(end!, Outcome.Done);
         Assert.True(_host.IsStopped);
         Assert.Empty(_host.Sent);
     }

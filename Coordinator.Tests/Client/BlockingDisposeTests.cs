@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Client;
 public sealed class BlockingDisposeTests
 {
     [Fact]
-    public async Task Synchronous_container_disposal_ends_locks_and_sessions_even_with_a_synchronization_context()
+    public async Task Disposing_the_service_container_synchronously_releases_locks_under_a_synchronization_context()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         ServiceProvider services = new ServiceCollection()

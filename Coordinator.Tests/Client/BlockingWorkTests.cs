@@ -41,7 +41,7 @@ public sealed class BlockingWorkTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public Task An_application_with_a_starved_thread_pool_learns_that_its_lock_is_lost_before_another_client_gets_it() =>
+    public Task A_lost_lock_is_reported_before_another_client_acquires_it_even_if_the_thread_pool_is_starved() =>
         HoldAsync(TimeSpan.FromMilliseconds(50), async (silo, program) =>
     {
         await using CoordinatorClient next = new(new CoordinatorClientOptions
@@ -186,13 +186,13 @@ public sealed class BlockingWorkTests
     }
 
     /// <summary>
-    /// Runs a scenario against a child process that holds the lock "a". A stall of the process (longer than
-    /// <paramref name="maxStall"/>) or of the server (longer than one second) can cause the process to lose the
-    /// lock or to report the loss late. The scenario is repeated in that case.
+    /// Runs a scenario against a child process that holds the lock "a". A stall can make the process lose the lock or
+    /// report the loss late. The scenario is therefore repeated if the process stalled for longer than
+    /// <paramref name="maxStall"/>, or the server for longer than one second.
     /// </summary>
     /// <param name="course">
-    /// The scenario. It returns <see langword="null"/> on success, or the unexpected lock loss report that the process
-    /// printed.
+    /// The scenario. It returns <see langword="null"/> on success. If the lock was lost unexpectedly, it returns the
+    /// message that the process printed.
     /// </param>
     private static async Task HoldAsync(TimeSpan maxStall, Func<FakeSilo, UserProcess, Task<string?>> course)
     {

@@ -19,7 +19,7 @@ public sealed class ClientLogTests
             new ClientEvent.Connected("http://a", "s"),
             new ClientEvent.NotConnected("http://a", "why", IsRepeated: false),
             new ClientEvent.NotConnected("http://a", "why", IsRepeated: true),
-            new ClientEvent.ClusterChangeCheck("http://a", "new", "old"),
+            new ClientEvent.ClusterChanged("http://a", "new", "old"),
             new ClientEvent.NotMoved("http://a", "why"),
             new ClientEvent.SessionOpened(7, TimeSpan.FromSeconds(1)),
             new ClientEvent.SessionRejected(ErrorCode.Overloaded, "why"),

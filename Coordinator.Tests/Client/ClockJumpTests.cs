@@ -4,9 +4,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests jumps of the wall clock that the monotonic clock does not show, which occur when the clock is set or the
-/// machine is paused. After a jump, the client asks the cluster to confirm its sessions and leases. It treats them as
-/// lost unless they are confirmed quickly (safety rule 13).
+/// Tests wall clock jumps, which occur when the clock is set or the machine is paused. The monotonic clock does not
+/// show these jumps. After a jump, the client asks the cluster to confirm the client's sessions and leases, and treats
+/// them as lost unless the confirmation arrives quickly (safety rule 13).
 /// </summary>
 public sealed class ClockJumpTests
 {
@@ -47,7 +47,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void The_response_to_a_keep_alive_sent_before_a_clock_jump_does_not_confirm_or_extend_the_session()
+    public void A_keep_alive_sent_before_a_clock_jump_does_not_confirm_the_session()
     {
         _host.AcquireNow();
         _host.Pass(MachineHost.Validity / 3);
@@ -84,12 +84,12 @@ public sealed class ClockJumpTests
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         _host.Pass(Instant, Hour);
         ClientFrame question = _host.Take();
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         _host.RespondToKeepAlive(question);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(frame, _host.Take());
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -101,11 +101,11 @@ public sealed class ClockJumpTests
         AcquireLeaseOperation acquire = new(new AcquireLease { Name = "l", TtlUs = 10_000_000 }, isRenewed);
         object caller = _host.Submit(acquire);
         _host.Connect();
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
         _host.Pass(Instant, Hour);
-        _host.Response(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
+        _host.Respond(_host.Take(Command.OperationOneofCase.RenewLease), Outcome.Done);
         Assert.Equal(MachineHost.Validity, lease.Lifetime.Remaining(_host.Now));
         Assert.Empty(_host.Sent);
 
@@ -123,7 +123,7 @@ public sealed class ClockJumpTests
 
         _host.Pass(Instant, 3 * Hour);
         _host.RespondToKeepAlive(_host.Sent.Single(frame => frame.KeepAlive is not null));
-        _host.Response(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
+        _host.Respond(_host.TakeNext(frame => frame.Command is not null), Outcome.Granted, 42);
         LockHolder holder = new() { SessionId = 7, Token = isHeld ? 42 : 43, RemainingUs = (long)Hour.TotalMicroseconds };
         _host.Receive(new ServerFrame
         {
@@ -138,7 +138,7 @@ public sealed class ClockJumpTests
     }
 
     [Fact]
-    public void A_clock_jump_detected_by_another_thread_is_checked_once_when_the_client_reaches_the_detection_time()
+    public void A_clock_jump_detected_by_another_thread_triggers_exactly_one_check()
     {
         Holding holding = HoldForTwoHours();
         TimeSpan look = _host.Options.WallCheckInterval;
@@ -155,8 +155,8 @@ public sealed class ClockJumpTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], MaxHold = 2 * Hour }, TimeSpan.Zero));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 }

@@ -75,7 +75,7 @@ public sealed class ClusterTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Without_a_response_a_leadership_transfer_has_an_unknown_outcome_and_DescribeAsync_times_out()
+    public async Task An_unresponsive_server_leaves_the_outcome_of_a_leadership_transfer_unknown()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = new(new CoordinatorClientOptions

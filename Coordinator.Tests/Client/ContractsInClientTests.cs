@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Client;
 public sealed class ContractsInClientTests
 {
     [Fact]
-    public void Every_contracts_enum_that_the_client_exposes_has_all_its_values_in_the_client_namespace()
+    public void The_client_namespace_has_a_constant_for_every_value_of_the_exposed_contract_enums()
     {
         Type[] shown = [.. typeof(CoordinatorClient).Assembly.GetExportedTypes()
             .SelectMany(type => type.GetProperties(BindingFlags.Public | BindingFlags.Instance | BindingFlags.DeclaredOnly))

@@ -63,7 +63,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task An_access_token_that_arrives_after_the_connect_timeout_is_used_for_the_next_connection_attempt()
+    public async Task A_late_access_token_is_used_for_the_next_connection_attempt()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         int asked = 0;
@@ -386,7 +386,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task After_a_process_pause_ThrowIfLost_reports_the_lost_lock_before_any_background_thread_notices()
+    public async Task ThrowIfLost_detects_a_lost_lock_immediately_after_a_process_pause()
     {
         StoppedTime time = new();
         await using FakeSilo silo = await FakeSilo.StartAsync();
@@ -440,7 +440,7 @@ public sealed class CoordinatorClientTests
     }
 
     [Fact]
-    public async Task When_the_cluster_ends_a_session_its_locks_are_lost_and_the_next_acquire_call_opens_a_new_session()
+    public async Task The_client_opens_a_new_session_after_the_cluster_ends_the_previous_session()
     {
         await using FakeSilo silo = await FakeSilo.StartAsync();
         await using CoordinatorClient client = Connect(silo);

@@ -67,7 +67,7 @@ public sealed class CutOffSiloTests
         host.Connect();
         host.RespondToKeepAlive(host.Take());
         Assert.Equal(acquire, host.TakeNext(frame => frame.Command is not null));
-        host.Response(acquire, Outcome.Granted, 50);
+        host.Respond(acquire, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting]);
         host.PassTicking(TimeSpan.FromSeconds(3));
         Assert.Empty(host.Lost);
@@ -124,8 +124,8 @@ public sealed class CutOffSiloTests
         }
 
         Assert.All(stays.TakeLast(2), stay => Assert.InRange(stay, TimeSpan.FromSeconds(15), TimeSpan.FromSeconds(24)));
-        // A period with a quorum resets the backoff, so the client switches servers quickly the next time the quorum is
-        // lost.
+        // The backoff is reset while the cluster has a quorum, so the client switches servers quickly when the quorum
+        // is lost again.
         watch.Host.HasQuorum = true;
         watch.Host.PassTicking(TimeSpan.FromMinutes(2));
         int connects = watch.Host.Connects.Count;

@@ -17,7 +17,7 @@ public sealed class DeadlockTests
     private byte _sessions;
 
     [Fact]
-    public void With_deadlock_detection_enabled_the_acquire_request_that_would_cause_a_deadlock_is_rejected()
+    public void Deadlock_detection_rejects_the_acquire_request_that_would_cause_a_deadlock()
     {
         Hold(_a, "x", true);
         Hold(_b, "y", true);
@@ -71,7 +71,7 @@ public sealed class DeadlockTests
     }
 
     [Fact]
-    public void Waiting_for_a_lock_that_the_same_client_holds_is_logged_or_with_deadlock_detection_rejected()
+    public void Waiting_for_a_lock_held_by_the_same_client_is_reported_as_a_possible_deadlock()
     {
         Hold(_a, "x");
         object nested = Acquire(_a, "x");
@@ -122,12 +122,12 @@ public sealed class DeadlockTests
             }
             else if (frame.Query is not null)
             {
-                QueryAnswer response = StateQueries.Response(_group.State, frame.Query, _group.State.LogTimeUs);
+                QueryAnswer response = StateQueries.Respond(_group.State, frame.Query, _group.State.LogTimeUs);
                 host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
             }
             else if (_group.Apply(frame.Command).Result is { Outcome: not Outcome.Queued } result)
             {
-                host.Response(frame, result);
+                host.Respond(frame, result);
             }
         }
     }

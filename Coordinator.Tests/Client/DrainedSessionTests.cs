@@ -85,11 +85,11 @@ public sealed class DrainedSessionTests
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(8, again.Command.SessionId);
-        _host.Response(again, Outcome.Granted, 50);
+        _host.Respond(again, Outcome.Granted, 50);
 
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Empty(_host.Lost);
@@ -101,9 +101,9 @@ public sealed class DrainedSessionTests
     {
         _host.AcquireNow("first");
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
         _host.Submit(MakePut());
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession), ErrorCode.TooManySessions);
 
         Assert.Equal(ErrorCode.TooManySessions, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         Assert.Equal(7, _host.Take(Command.OperationOneofCase.PutConfig).Command.SessionId);
@@ -129,17 +129,17 @@ public sealed class DrainedSessionTests
     private void Drain()
     {
         _host.Submit(new AcquireOperation("one too many", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession), new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
     }
 
     private void EndWait(object waiting, ClientFrame acquire)
     {
-        _host.Response(acquire, Outcome.Granted, 42);
+        _host.Respond(acquire, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[waiting]).Holding;
         _host.Submit(new ReleaseOperation(holding));
-        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
     }
 
     /// <summary>Acquires the resource. The fake grant uses the session id as its token.</summary>
@@ -149,7 +149,7 @@ public sealed class DrainedSessionTests
         object caller = _host.Submit(new AcquireOperation(request, TimeSpan.FromSeconds(5)));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         long session = frame.Command.SessionId;
-        _host.Response(frame, Outcome.Granted, token: session);
+        _host.Respond(frame, Outcome.Granted, token: session);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         return session;
     }
@@ -158,7 +158,7 @@ public sealed class DrainedSessionTests
     {
         _host.Submit(MakePut(isBound, isTransacted));
         ClientFrame frame = _host.Take();
-        _host.Response(frame, Outcome.Done);
+        _host.Respond(frame, Outcome.Done);
         return frame;
     }
 

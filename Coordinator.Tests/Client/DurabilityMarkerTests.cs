@@ -20,7 +20,7 @@ public sealed class DurabilityMarkerTests
     }
 
     [Fact]
-    public void A_read_fails_with_RolledBack_if_its_response_is_older_than_a_log_index_that_the_client_has_seen()
+    public void A_read_fails_with_RolledBack_if_the_response_is_older_than_an_earlier_response()
     {
         _host.AcquireNow();
         Read(out _, seen: 0, completedAt: 70);

@@ -5,7 +5,8 @@ namespace Coordinator.Tests.Client;
 
 /// <summary>
 /// Simulates a cluster as a client sees it: sessions, exactly-once requests, locks with queues, and configuration. The
-/// caller supplies the time. Invariant: a request id below the highest <c>AnsweredBelow</c> seen is never executed.
+/// caller supplies the time. Invariant: a request is never executed if its id is below the highest <c>AnsweredBelow</c>
+/// value that the client has sent.
 /// </summary>
 internal sealed class FakeCluster(int group = 0)
 {
@@ -61,21 +62,21 @@ internal sealed class FakeCluster(int group = 0)
         Index++;
         if (command.OperationCase == Command.OperationOneofCase.CreateSession)
         {
-            response(Response(Create(command.CreateSession)));
+            response(Respond(Create(command.CreateSession)));
             return;
         }
         if (!Sessions.TryGetValue(command.SessionId, out FakeSession? session))
         {
-            response(Response(Result(Outcome.None, ErrorCode.SessionNotFound)));
+            response(Respond(Result(Outcome.None, ErrorCode.SessionNotFound)));
             return;
         }
         session.Forget(command.AnsweredBelow);
         if (command.RequestId < session.AnsweredBelow)
         {
-            response(Response(Result(Outcome.None, ErrorCode.RequestIdStale)));
+            response(Respond(Result(Outcome.None, ErrorCode.RequestIdStale)));
             return;
         }
-        session.Listen(command.RequestId, result => response(Response(result)));
+        session.Listen(command.RequestId, result => response(Respond(result)));
         if (!session.Begin(command.RequestId, command))
             return;
         Executed++;
@@ -222,8 +223,8 @@ internal sealed class FakeCluster(int group = 0)
         if (held.Line.First is not { } next)
             return;
         held.Line.RemoveFirst();
-        // A single log entry, such as the end of a session, can grant two locks. They are always different locks, so
-        // the tokens of each lock still increase.
+        // A single log entry, such as one that ends a session, can cause two grants. The grants are always for
+        // different locks, so the fencing tokens of each lock still increase.
         (held.Holder, held.Token, held.RequestId) = (next.Value.Session.Id, ++Index, next.Value.RequestId);
         next.Value.Session.Finish(held.RequestId,
             new CommandResult { Outcome = Outcome.Granted, Token = held.Token, Floor = held.Token });
@@ -252,7 +253,7 @@ internal sealed class FakeCluster(int group = 0)
         return held;
     }
 
-    private CommandAnswer Response(CommandResult result) => new()
+    private CommandAnswer Respond(CommandResult result) => new()
     {
         Position = new Position { Group = group, Term = 1, Index = Index, Revision = _revision },
         Result = result,

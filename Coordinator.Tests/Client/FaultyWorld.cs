@@ -101,14 +101,14 @@ internal sealed class FaultyClient
     /// The locks that the callers of this client believe they hold. They were granted and have not been released or
     /// reported as lost.
     /// </summary>
-    public HashSet<Holding> PresenceCacheDuration { get; } = [];
+    public HashSet<Holding> BelievedHoldings { get; } = [];
 
     /// <summary>
-    /// The locks in <see cref="PresenceCacheDuration"/> whose session deadline has not passed yet, which the client
+    /// The locks in <see cref="BelievedHoldings"/> whose session deadline has not passed yet, which the client
     /// would therefore report as held.
     /// </summary>
     public IEnumerable<Holding> Certain =>
-        PresenceCacheDuration.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
+        BelievedHoldings.Where(holding => holding.Session.Lifetime!.Remaining(Clock) > TimeSpan.Zero);
 
     public Dictionary<object, Completion> Completed { get; } = [];
 
@@ -126,7 +126,7 @@ internal sealed class FaultyClient
 
     public void Release(Holding holding)
     {
-        if (PresenceCacheDuration.Remove(holding))
+        if (BelievedHoldings.Remove(holding))
             Submit(new ReleaseOperation(holding), new object());
     }
 
@@ -171,14 +171,14 @@ internal sealed class FaultyClient
                 break;
             case ClientEffect.SessionLost lost:
                 _lost.Add(lost.Session);
-                PresenceCacheDuration.RemoveWhere(holding => holding.Session == lost.Session);
+                BelievedHoldings.RemoveWhere(holding => holding.Session == lost.Session);
                 break;
             case ClientEffect.Completed completed:
                 Completed.Add(completed.Caller, completed.Completion);
                 if (completed.Completion is Completion.Acquired acquired)
                 {
                     Assert.DoesNotContain(acquired.Holding.Session, _lost);
-                    PresenceCacheDuration.Add(acquired.Holding);
+                    BelievedHoldings.Add(acquired.Holding);
                 }
                 OnCompleted(completed.Caller, completed.Completion);
                 break;

@@ -60,7 +60,7 @@ public sealed class FullTableTests
     }
 
     [Fact]
-    public void An_acquire_request_rejected_by_a_full_request_table_can_be_canceled_and_the_lock_acquired_later()
+    public void A_lock_can_be_acquired_after_canceling_an_attempt_that_a_full_request_table_rejected()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldsApart, new StateSettings { OpenRequestsPerSession = 4 });
         MachineHost client = cluster.Add();

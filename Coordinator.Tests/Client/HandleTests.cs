@@ -133,7 +133,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task Disposing_releases_a_lease_that_was_renewed_by_id_past_its_first_time_to_live()
+    public async Task Disposing_releases_a_lease_that_another_client_renewed_by_id()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient(), renewer = cluster.CreateClient("renewer");
@@ -181,7 +181,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task A_zero_or_infinite_MaxHold_means_no_limit_also_when_bound_from_configuration_or_JSON()
+    public async Task A_zero_or_infinite_MaxHold_means_no_limit()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();
@@ -204,7 +204,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public async Task A_lock_upgrade_that_was_granted_before_its_cancellation_leaves_a_read_lock_with_the_new_token()
+    public async Task A_lock_upgrade_canceled_after_it_was_granted_leaves_a_read_lock_with_the_new_token()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();

@@ -36,7 +36,7 @@ public sealed class KeptKeyTests
     }
 
     [Fact]
-    public async Task A_kept_key_is_deleted_when_its_client_stops_but_not_after_another_client_overwrote_it()
+    public async Task A_KeptKey_is_deleted_on_dispose_unless_another_client_overwrote_it()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");
@@ -58,7 +58,7 @@ public sealed class KeptKeyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Dispose_deletes_the_key_even_if_the_write_that_restored_it_had_an_unknown_outcome(bool isPutAgain)
+    public async Task Dispose_deletes_the_key_even_if_restoring_the_key_had_an_unknown_outcome(bool isPutAgain)
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient("node");

@@ -25,7 +25,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_cached_lock_is_reacquired_from_the_cluster_while_its_session_is_unconfirmed_after_a_clock_jump()
+    public void A_cached_lock_is_requested_from_the_cluster_again_after_a_clock_jump()
     {
         Release(Acquire());
         _host.Pass(TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1));
@@ -62,7 +62,7 @@ public sealed class KeptLockTests
     }
 
     [Fact]
-    public void A_cached_lock_that_another_client_requests_while_it_is_in_use_is_released_together_with_its_handle()
+    public void A_lock_is_released_instead_of_cached_if_another_client_requested_it_during_use()
     {
         Holding holding = Acquire();
         Ask();
@@ -86,7 +86,7 @@ public sealed class KeptLockTests
     public void A_lock_is_released_normally_if_the_cluster_does_not_support_caching()
     {
         var (_, caller, frame) = Start();
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         _host.Submit(new ReleaseOperation(Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding));
         _host.Take(Command.OperationOneofCase.ReleaseLock);
     }
@@ -109,12 +109,12 @@ public sealed class KeptLockTests
     {
         Release(Acquire());
         object caller = _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         _host.Pass(TimeSpan.FromMilliseconds(20));
         ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.Equal(7, again.Command.SessionId);
-        _host.Response(again, Outcome.Granted, 50);
+        _host.Respond(again, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
     }
 
@@ -123,13 +123,13 @@ public sealed class KeptLockTests
     {
         Release(Acquire());
         _host.Submit(new AcquireOperation("b", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
-        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         _host.Pass(TimeSpan.FromMilliseconds(20));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.LockNotAcquired);
 
         _host.Submit(new ReleaseOperation(Acquire()));
-        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
         for (int i = 0; i < 5; i++)
         {
             _host.Pass(TimeSpan.FromSeconds(2));
@@ -143,7 +143,7 @@ public sealed class KeptLockTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Locks_are_not_cached_while_the_client_cannot_receive_release_requests(bool isFailure)
+    public void Locks_are_not_cached_while_the_client_cannot_be_notified_of_waiting_clients(bool isFailure)
     {
         Release(Acquire());
         WatchPage page = new() { Error = ErrorCode.TooManyWatches };
@@ -169,7 +169,7 @@ public sealed class KeptLockTests
     {
         Holding holding = Acquire();
         _host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
-        _host.Response(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
+        _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         _host.Submit(new ReleaseOperation(holding));
 
@@ -179,7 +179,7 @@ public sealed class KeptLockTests
     private Holding Acquire(string name = "a", long token = 42)
     {
         var (_, caller, frame) = Start(name);
-        _host.Response(frame, new CommandResult { Outcome = Outcome.Granted, Token = token, Floor = token, Kept = true });
+        _host.Respond(frame, new CommandResult { Outcome = Outcome.Granted, Token = token, Floor = token, Kept = true });
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 

@@ -20,7 +20,7 @@ public sealed class KindsTests
         object caller = _host.Submit(read);
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Reentrant: true });
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Holding second = Granted(caller);
 
         _host.Submit(new ReleaseOperation(first));
@@ -86,7 +86,7 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Upgrade: true, Shared: false, Reentrant: false });
-        _host.Response(upgrade, Outcome.Granted, 50);
+        _host.Respond(upgrade, Outcome.Granted, 50);
         Assert.Same(first, Granted(caller));
         Assert.Equal(50, first.Token);
         Release(first, token: 50);
@@ -116,10 +116,10 @@ public sealed class KindsTests
 
         object caller = _host.Submit(new AcquireOperation(read, FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Response(sent, Outcome.Cancelled);
-        _host.Response(cancel, Outcome.Cancelled);
+        _host.Respond(sent, Outcome.Cancelled);
+        _host.Respond(cancel, Outcome.Cancelled);
 
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.Same(read, Granted(caller));
     }
 
@@ -130,14 +130,14 @@ public sealed class KindsTests
     {
         Holding read = GrantNow(Read("a"), 42);
         _host.Submit(new AcquireOperation(read, FiveSeconds));
-        _host.Response(_host.Take(), error);
+        _host.Respond(_host.Take(), error);
 
         Assert.True(read.IsShared);
         Release(read, token: 42);
     }
 
     [Fact]
-    public void A_canceled_upgrade_that_was_granted_leaves_a_shared_lock_with_the_new_token()
+    public void An_upgrade_canceled_after_it_was_granted_leaves_a_shared_lock_with_the_new_token()
     {
         Holding read = GrantNow(Read("a"), 42);
         AcquireOperation upgrade = new(read, FiveSeconds);
@@ -145,8 +145,8 @@ public sealed class KindsTests
         ClientFrame sent = _host.Take();
         _host.Cancel(upgrade);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
-        _host.Response(sent, Outcome.Granted, 50);
-        _host.Response(cancel, Outcome.Cancelled, 50);
+        _host.Respond(sent, Outcome.Granted, 50);
+        _host.Respond(cancel, Outcome.Cancelled, 50);
 
         Assert.Empty(_host.Sent);
         Assert.True(read.IsShared);
@@ -167,7 +167,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void Releasing_a_read_lock_fails_its_upgrade_request_that_is_waiting_in_the_local_queue()
+    public void Releasing_a_read_lock_fails_its_locally_queued_upgrade_request()
     {
         Holding first = GrantNow(Read("a"), 42);
         GrantJoin(42);
@@ -185,7 +185,7 @@ public sealed class KindsTests
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
         Assert.Empty(_host.Sent);
         _host.Submit(new HoldingOperation(write, new Command { DowngradeLock = new DowngradeLock { Name = "a" } }));
-        _host.Response(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
+        _host.Respond(_host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done, 42);
 
         Assert.True(_host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Shared);
     }
@@ -202,7 +202,7 @@ public sealed class KindsTests
 
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock.Reentrant);
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.Equal(42, Granted(caller).Token);
     }
 
@@ -222,7 +222,7 @@ public sealed class KindsTests
     }
 
     [Fact]
-    public void A_request_for_several_locks_waits_in_each_local_queue_and_its_locks_are_released_individually()
+    public void A_multi_lock_request_waits_in_the_local_queue_of_each_lock()
     {
         var (held, _) = _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
@@ -233,22 +233,22 @@ public sealed class KindsTests
         Assert.Equal(("a", "b"), (both.Command.AcquireLock.Name, Assert.Single(both.Command.AcquireLock.Also).Name));
         object behind = _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Empty(_host.Sent);
-        _host.Response(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
+        _host.Respond(both, new CommandResult { Outcome = Outcome.Granted, Token = 50, Floor = 50, AlsoFloors = { 50 } });
         Holding holding = Granted(caller);
         object release = _host.Submit(new ReleaseOperation(holding));
         ClientFrame first = _host.Take(Command.OperationOneofCase.ReleaseLock);
         ClientFrame second = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(["a", "b"], new[] { first.Command.ReleaseLock.Name, second.Command.ReleaseLock.Name });
-        _host.Response(first, Outcome.Released);
+        _host.Respond(first, Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(release));
-        _host.Response(second, Outcome.Released);
+        _host.Respond(second, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[release]);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.False(_host.Completed.ContainsKey(behind));
     }
 
     [Fact]
-    public void A_request_for_several_locks_with_a_zero_timeout_fails_if_the_same_client_holds_one_of_them()
+    public void A_multi_lock_request_with_a_zero_timeout_fails_if_the_client_already_holds_one_of_the_locks()
     {
         _host.AcquireNow("b", 42);
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, TimeSpan.Zero));
@@ -269,7 +269,7 @@ public sealed class KindsTests
         _host.Cancel(handOver);
 
         Assert.Equal([leads], _host.LostHoldings);
-        _host.Response(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
+        _host.Respond(_host.TakeNext(frame => frame.Command?.CancelWait is not null), Outcome.Cancelled);
         Assert.Equal(HoldingKind.Election, _host.TakeNext(frame => frame.Command?.ReleaseLock is not null).Command.ReleaseLock.Kind);
     }
 
@@ -278,7 +278,7 @@ public sealed class KindsTests
     {
         Holding leads = GrantNow(new AcquireRequest { Kind = HoldingKind.Election, Names = ["e"], Value = "me" }, 42);
         _host.Submit(new HoldingOperation(leads, new Command { Proclaim = new Proclaim { Name = "e", Value = "again" } }));
-        _host.Response(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
+        _host.Respond(_host.Take(Command.OperationOneofCase.Proclaim), ErrorCode.LockNotHeld);
 
         Assert.Equal([leads], _host.LostHoldings);
         Assert.Empty(_host.Sent);
@@ -289,10 +289,10 @@ public sealed class KindsTests
     {
         object caller = _host.Submit(new AcquireOperation(Upgradeable("a"), FiveSeconds));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(frame.Command.AcquireLock is { Shared: true, Upgrade: true, Upgradeable: true, Reentrant: false });
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Holding held = Granted(caller);
         Assert.True(held.IsShared);
 
@@ -300,12 +300,12 @@ public sealed class KindsTests
 
         ClientFrame upgrade = _host.Take(Command.OperationOneofCase.AcquireLock);
         Assert.True(upgrade.Command.AcquireLock is { Shared: false, Upgrade: true, Upgradeable: false, Reentrant: false });
-        _host.Response(upgrade, Outcome.Granted, 50);
+        _host.Respond(upgrade, Outcome.Granted, 50);
         Assert.False(held.IsShared);
     }
 
     [Fact]
-    public void An_upgradeable_reader_waits_for_earlier_readers_of_its_session_and_admits_later_ones()
+    public void An_upgradeable_reader_waits_only_for_earlier_readers_of_its_session()
     {
         Holding read = GrantNow(Read("a"), 42);
         object tried = _host.Submit(new AcquireOperation(Upgradeable("a"), TimeSpan.Zero));
@@ -314,7 +314,7 @@ public sealed class KindsTests
         Assert.Empty(_host.Sent);
 
         Release(read);
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Granted(caller);
 
         _host.Submit(new AcquireOperation(Read("a"), FiveSeconds));
@@ -322,8 +322,8 @@ public sealed class KindsTests
     }
 
     /// <summary>
-    /// The first attempt may have been granted. The retry is rejected by a leader that has not yet applied the feature
-    /// level upgrade, so the client must cancel the request.
+    /// The first attempt may have been granted. The leader rejects the retry because the leader has not yet applied the
+    /// feature level upgrade. The client must therefore cancel the request.
     /// </summary>
     [Fact]
     public void A_resent_acquire_request_is_canceled_if_a_leader_at_an_older_feature_level_rejects_it()
@@ -333,12 +333,12 @@ public sealed class KindsTests
         long request = _host.Take(Command.OperationOneofCase.AcquireLock).Command.RequestId;
         _host.Disconnect();
         _host.Connect();
-        _host.Response(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
+        _host.Respond(_host.TakeNext(frame => frame.Command?.AcquireLock is not null), ErrorCode.MemberNotUpgraded);
 
         Assert.Equal(ErrorCode.MemberNotUpgraded, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((request, true), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
-        _host.Response(cancel, Outcome.Cancelled, 43);
+        _host.Respond(cancel, Outcome.Cancelled, 43);
         _host.Submit(new AcquireOperation("a", FiveSeconds));
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
     }
@@ -353,9 +353,9 @@ public sealed class KindsTests
         if (_host.Opened.Count == 0)
         {
             _host.Connect();
-            _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+            _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         }
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, token);
         return Granted(caller);
     }
 
@@ -368,6 +368,6 @@ public sealed class KindsTests
         _host.Submit(new ReleaseOperation(holding));
         ClientFrame frame = _host.Take(Command.OperationOneofCase.ReleaseLock);
         Assert.Equal(token, frame.Command.ReleaseLock.Token);
-        _host.Response(frame, Outcome.Released);
+        _host.Respond(frame, Outcome.Released);
     }
 }

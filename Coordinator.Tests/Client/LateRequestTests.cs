@@ -7,8 +7,8 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests that a request that arrives late never undoes or overwrites a later request, even while other requests of the
-/// session are waiting for locks (safety rule 30).
+/// Tests that a delayed request never undoes or overwrites a newer request, even while other requests of the session
+/// are waiting for locks (safety rule 30).
 /// </summary>
 public sealed class LateRequestTests
 {
@@ -31,7 +31,7 @@ public sealed class LateRequestTests
 
     [Theory]
     [MemberData(nameof(Levels))]
-    public void A_late_downgrade_request_from_a_released_inner_handle_does_not_downgrade_the_outer_reentrant_lock(int level)
+    public void A_late_downgrade_from_a_released_inner_handle_does_not_affect_the_outer_handle(int level)
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(level);
         AcquireRequest request = new() { Names = ["a"], IsReentrant = true };
@@ -144,7 +144,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_lock_is_not_released_until_the_cluster_has_revoked_a_write_that_its_holder_abandoned()
+    public void A_lock_release_waits_until_the_holders_abandoned_write_is_revoked()
     {
         (MachinesOnState cluster, MachineHost client) = StartWithStandby(FeatureLevels.Known);
         Holding holding = Acquire(cluster, client, new AcquireRequest { Names = ["a"] });
@@ -179,7 +179,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void Shutdown_revokes_an_abandoned_write_and_then_releases_the_locks_that_are_not_left_to_expire()
+    public void Shutdown_revokes_an_abandoned_write_before_releasing_locks()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost client = cluster.Add();
@@ -265,7 +265,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_waiting_acquire_request_granted_while_the_client_was_disconnected_completes_after_reconnecting()
+    public void A_lock_granted_during_a_disconnect_is_returned_after_the_client_reconnects()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
@@ -284,7 +284,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
-    public void A_session_with_more_waiting_requests_than_its_limit_of_open_requests_can_still_write()
+    public void A_session_can_still_write_when_its_waiting_requests_exceed_the_open_request_limit()
     {
         MachinesOnState cluster = new(FeatureLevels.Known);
         MachineHost holder = cluster.Add(), client = cluster.Add();
@@ -311,7 +311,8 @@ public sealed class LateRequestTests
     }
 
     /// <summary>
-    /// Sends the operation, delays its frame until the test releases it, cancels the operation and reconnects.
+    /// Sends the operation, cancels it and reconnects. The operation's frame is held back until the test lets it
+    /// through.
     /// </summary>
     private static void CancelDelayed(MachinesOnState cluster, MachineHost client, Operation operation)
     {

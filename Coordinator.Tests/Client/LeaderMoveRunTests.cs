@@ -5,7 +5,7 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests over real connections that a busy client moves to the server that hosts the leader.
+/// Uses real connections to test that a busy client switches to the server that hosts the Raft leader.
 /// <see cref="LeaderMoveTests"/> tests the same behavior on the client state machine.
 /// </summary>
 public sealed class LeaderMoveRunTests

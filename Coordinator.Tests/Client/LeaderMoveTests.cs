@@ -28,7 +28,7 @@ public sealed class LeaderMoveTests
         Welcome();
         Assert.NotNull(_host.Take().KeepAlive);
         Assert.Equal(sent, _host.Take());
-        _host.Response(sent, Outcome.Done);
+        _host.Respond(sent, Outcome.Done);
         Assert.IsType<Completion.Responded>(_host.Completed[open]);
         Assert.Empty(_host.Lost);
         Assert.Same(holding, Assert.Single(_host.Opened).Holdings.Single());
@@ -52,7 +52,7 @@ public sealed class LeaderMoveTests
         Assert.Equal(1, _host.Link);
         Assert.Empty(_host.Sent);
 
-        _host.Response(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
+        _host.Respond(sent, new CommandResult { Outcome = Outcome.Done, Operations = { new ConfigOperationResult() } });
 
         Assert.Single(Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Operations);
         Assert.Equal(_host.ConnectsBeside[0].Link, _host.Link);
@@ -62,7 +62,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_slow_transaction_cancels_the_move_to_the_leader_and_delays_other_requests_only_briefly()
+    public void The_client_cancels_its_move_to_the_leader_server_when_a_transaction_is_slow()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -109,7 +109,7 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_watch_started_while_the_connection_to_the_leader_is_opening_cancels_the_move()
+    public void Starting_a_watch_cancels_a_pending_move_to_the_leader_server()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
@@ -188,7 +188,7 @@ public sealed class LeaderMoveTests
                 if (frame.KeepAlive is not null)
                     host.RespondToKeepAlive(frame);
                 else if (frame.Command is not null)
-                    host.Response(frame, new CommandResult { Outcome = Outcome.Done }, leaderHint);
+                    host.Respond(frame, new CommandResult { Outcome = Outcome.Done }, leaderHint);
             }
             host.Pass(interval);
         }

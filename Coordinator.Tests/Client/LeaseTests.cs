@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests leases. A lease belongs to no session, its requests are safe to retry, and the client treats it as lost before
-/// the cluster lets it expire (safety rule 13).
+/// Tests leases. A lease belongs to no session, and lease requests are safe to retry. The client must treat a lease as
+/// lost before the lease expires in the cluster (safety rule 13).
 /// </summary>
 public sealed class LeaseTests
 {
@@ -21,7 +21,7 @@ public sealed class LeaseTests
         ClientFrame frame = _host.Take(Command.OperationOneofCase.AcquireLease);
         Assert.Equal((0, 0), (frame.Command.SessionId, frame.Command.RequestId));
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
 
         Lease lease = Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
 
@@ -30,14 +30,14 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_lease_is_renewed_after_a_third_of_its_TTL_and_the_new_TTL_starts_when_the_renewal_is_sent()
+    public void A_lease_is_renewed_after_a_third_of_its_TTL()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         Assert.Equal(42, renewal.Command.RenewLease.LeaseId);
         _host.Pass(TimeSpan.FromSeconds(1));
-        _host.Response(renewal, Outcome.Done);
+        _host.Respond(renewal, Outcome.Done);
 
         Assert.Equal(MachineHost.Validity - TimeSpan.FromSeconds(1), lease.Lifetime.Remaining(_host.Now));
     }
@@ -70,7 +70,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_renewal_is_retried_across_connections_and_LeaseNotFound_ends_the_lease()
+    public void A_lease_renewal_is_retried_until_the_cluster_responds_with_LeaseNotFound()
     {
         Lease lease = Grant();
         _host.PassTicking(MachineHost.Validity / 3);
@@ -78,10 +78,10 @@ public sealed class LeaseTests
         _host.Disconnect();
         _host.Connect();
         ClientFrame again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Response(again, ErrorCode.NoQuorum);
+        _host.Respond(again, ErrorCode.NoQuorum);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         again = _host.Take(Command.OperationOneofCase.RenewLease);
-        _host.Response(again, ErrorCode.LeaseNotFound);
+        _host.Respond(again, ErrorCode.LeaseNotFound);
 
         Assert.Equal([lease], _host.LostLeases);
         _host.PassTicking(Ttl);
@@ -89,14 +89,14 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void The_cost_of_a_frame_does_not_grow_with_the_number_of_leases()
+    public void The_memory_allocated_per_received_frame_does_not_grow_with_the_number_of_leases()
     {
         Grant();
         long one = AllocatedByFrames();
         for (int i = 0; i < 6000; i++)
         {
             _host.Submit(Acquire());
-            _host.Response(_host.Take(), Outcome.Granted, 100 + i);
+            _host.Respond(_host.Take(), Outcome.Granted, 100 + i);
         }
         Assert.InRange(AllocatedByFrames(), 0, 10 * one);
     }
@@ -117,7 +117,7 @@ public sealed class LeaseTests
         _host.Submit(Acquire());
         _host.Connect();
         ClientFrame first = _host.Take(Command.OperationOneofCase.AcquireLease);
-        _host.Response(first, ErrorCode.OutcomeUnknown);
+        _host.Respond(first, ErrorCode.OutcomeUnknown);
         _host.Pass(TimeSpan.FromMilliseconds(100));
         Assert.Equal(first, _host.Take(Command.OperationOneofCase.AcquireLease));
     }
@@ -132,7 +132,7 @@ public sealed class LeaseTests
         _host.Cancel(acquire);
         Assert.IsType<Completion.Cancelled>(_host.Completed[caller]);
 
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
 
         Assert.Equal(42, _host.Take(Command.OperationOneofCase.ReleaseLease).Command.ReleaseLease.LeaseId);
     }
@@ -142,7 +142,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire());
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.NotAcquired, Error = ErrorCode.LockNotAcquired });
         Assert.IsType<Completion.NotAcquired>(_host.Completed[caller]);
     }
 
@@ -154,8 +154,8 @@ public sealed class LeaseTests
         ClientFrame renewal = _host.Take(Command.OperationOneofCase.RenewLease);
         object caller = _host.Submit(new ReleaseLeaseOperation("l", 42, lease));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
-        _host.Response(release, Outcome.Released);
-        _host.Response(renewal, ErrorCode.LeaseNotFound);
+        _host.Respond(release, Outcome.Released);
+        _host.Respond(renewal, ErrorCode.LeaseNotFound);
         _host.PassTicking(Ttl);
 
         Assert.True(_host.Completed.ContainsKey(caller));
@@ -171,7 +171,7 @@ public sealed class LeaseTests
         Assert.Equal([lease], _host.LostLeases);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.False(_host.IsStopped);
-        _host.Response(release, Outcome.Released);
+        _host.Respond(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -200,12 +200,12 @@ public sealed class LeaseTests
 
         Assert.IsType<Completion.Stopped>(_host.Completed[releasing]);
         Assert.Equal(acquire, _host.Take());
-        _host.Response(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
-        _host.Response(acquire, Outcome.Granted, 42);
+        _host.Respond(_host.Take(Command.OperationOneofCase.ReleaseLease), Outcome.Released);
+        _host.Respond(acquire, Outcome.Granted, 42);
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLease);
         Assert.Equal(42, release.Command.ReleaseLease.LeaseId);
         Assert.False(_host.IsStopped);
-        _host.Response(release, Outcome.Released);
+        _host.Respond(release, Outcome.Released);
         Assert.True(_host.IsStopped);
     }
 
@@ -224,7 +224,7 @@ public sealed class LeaseTests
     {
         object caller = _host.Submit(Acquire(isRenewed, hasDelay));
         _host.Connect();
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Leased>(_host.Completed[caller]).Lease;
     }
 }

@@ -59,7 +59,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void A_zero_timeout_read_lock_request_succeeds_when_the_write_lock_request_ahead_of_it_fails()
+    public void A_zero_timeout_read_lock_request_succeeds_after_an_earlier_write_lock_request_fails()
     {
         Take(_cluster, Connect(_cluster), Read);
         MachineHost client = Connect(_cluster);
@@ -146,7 +146,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Readers_that_waited_together_all_get_the_lock_although_another_writer_is_waiting()
+    public void All_waiting_readers_get_the_lock_before_a_writer_that_arrived_later()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Holding written = Take(_cluster, other, Write);
@@ -190,7 +190,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void More_tasks_than_the_default_limit_of_waiters_all_get_a_permit()
+    public void Every_task_gets_a_permit_even_when_the_number_of_tasks_exceeds_the_default_waiter_limit()
     {
         MachineHost[] clients = [.. Enumerable.Range(0, 32).Select(_ => Connect(_cluster))];
         AcquireRequest request = Permit("s") with { Limit = 100 };
@@ -215,7 +215,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void An_acquire_request_ends_as_not_acquired_at_its_timeout_while_the_server_queue_is_full()
+    public void An_acquire_request_times_out_as_NotAcquired_while_the_server_queue_is_full()
     {
         MachinesOnState cluster = new(FeatureLevels.Known, new StateSettings { WaitersPerResource = 1 });
         Take(cluster, Connect(cluster), Write);
@@ -248,7 +248,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Two_busy_semaphores_leave_room_to_acquire_and_to_wait_for_other_locks()
+    public void Many_waiters_for_two_semaphores_do_not_prevent_the_client_from_acquiring_other_locks()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster), Connect(_cluster));
         Holding written = Take(_cluster, other, Write);
@@ -268,7 +268,7 @@ public sealed class LocalQueueTests
     }
 
     [Fact]
-    public void Callers_beyond_the_client_request_limit_get_free_locks_and_wait_for_busy_ones()
+    public void Callers_can_still_acquire_locks_when_the_client_has_reached_its_open_request_limit()
     {
         (MachineHost client, MachineHost other) = (Connect(_cluster, maxOpenRequests: 2), Connect(_cluster));
         string[] names = ["a", "b", "c", "d"];
@@ -284,7 +284,8 @@ public sealed class LocalQueueTests
         _cluster.Pass(TimeSpan.FromSeconds(1));
         Assert.IsType<Completion.Acquired>(client.Completed[callers[3]]);
 
-        // When the request for "a" is granted, the client has room to queue the request for "c" at the server.
+        // After the request for "a" is granted, the client is below its open request limit and can queue the request
+        // for "c" at the server.
         _cluster.Submit(other, new ReleaseOperation(held[0]));
         _cluster.Submit(other, new ReleaseOperation(held[2]));
         Assert.IsType<Completion.Acquired>(client.Completed[callers[2]]);

@@ -21,7 +21,7 @@ public sealed class LockOrderTests
     [InlineData(0, 3)]
     [InlineData(1, 0)]
     [InlineData(1, 3)]
-    public void A_multi_lock_request_does_not_block_the_holder_that_it_waits_for(int waiterClient, int seconds)
+    public void A_request_waiting_for_two_locks_does_not_block_the_holder_of_one_lock_from_acquiring_the_other(int waiterClient, int seconds)
     {
         Holding a = Take(0, "a");
         object both = Ask(waiterClient, "a", "b");
@@ -40,7 +40,7 @@ public sealed class LockOrderTests
     [InlineData(1, 0)]
     [InlineData(1, 1)]
     [InlineData(1, 2)]
-    public void A_multi_lock_request_does_not_block_a_holder_that_it_waits_for_indirectly_through_a_third_task(int middleClient, int waiterClient)
+    public void A_waiting_multi_lock_request_does_not_cause_a_deadlock_among_three_tasks(int middleClient, int waiterClient)
     {
         Take(0, "b");
         Take(middleClient, "a");
@@ -83,7 +83,7 @@ public sealed class LockOrderTests
     [InlineData(2, 3, 1)]
     [InlineData(3, 3, 3)]
     [InlineData(4, 2, 2)]
-    public void Tasks_that_follow_a_lock_order_and_multi_lock_tasks_all_make_progress(int seed, int clients, int tasks)
+    public void No_task_starves_when_some_tasks_acquire_locks_in_order_and_others_use_multi_lock_requests(int seed, int clients, int tasks)
     {
         Random random = new(seed);
         // The lock order deliberately differs from the alphabetical order.
@@ -148,8 +148,8 @@ public sealed class LockOrderTests
     }
 
     /// <summary>
-    /// Simulates a task that repeatedly acquires the locks that <paramref name="plan"/> returns, in order, holds them
-    /// for a while and releases them.
+    /// Simulates a task that runs in rounds. In each round, the task acquires locks in the order that
+    /// <paramref name="plan"/> returns, holds the locks for a while, and releases them.
     /// </summary>
     private sealed class Worker(MachineHost client, Func<string[][]> plan, Func<int> holdSteps, int rounds = int.MaxValue)
     {

@@ -30,8 +30,8 @@ public sealed class MachineGroupTests
         Assert.Equal(4, host.Sent.Count);
         Assert.All(host.Sent, frame => Assert.Equal(1, frame.Group));
         create = host.TakeNext(frame => frame.Command?.CreateSession is not null);
-        host.Response(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+        host.Respond(create, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
         ClientFrame observer = host.TakeNext(frame => frame.Watch?.Session is not null);
         Assert.Equal(1, observer.Group);
         host.Disconnect();
@@ -98,7 +98,7 @@ public sealed class MachineGroupTests
     }
 
     [Fact]
-    public void Operations_for_other_groups_are_returned_for_rerouting_in_order_once_the_group_count_is_known()
+    public void Operations_for_other_groups_are_rerouted_in_order_once_the_group_count_is_known()
     {
         MachineHost host = new();
         object lease = host.Submit(At(new ReleaseLeaseOperation(OfGroup2, 5, null), Scope.Of(OfGroup2)));
@@ -115,7 +115,7 @@ public sealed class MachineGroupTests
         Assert.Equal([greet, lease, .. elsewhere, watch, spanning], host.Completed.Keys);
         Assert.All(host.Completed.Where(pair => pair.Key != greet), pair => Assert.IsType<Completion.Elsewhere>(pair.Value));
         Assert.Equal(new Completion.Greeted(3), host.Completed[greet]);
-        host.Response(host.Take(Command.OperationOneofCase.CreateSession),
+        host.Respond(host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(OfGroup0, host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
         Assert.Empty(host.Sent);
@@ -139,7 +139,7 @@ public sealed class MachineGroupTests
         object reading = here.Submit(read);
         here.Connect();
         here.TakeNext(frame => frame.Query is not null);
-        here.Response(here.Take(Command.OperationOneofCase.CreateSession),
+        here.Respond(here.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Equal(2_000_000, here.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.WaitUs);
 

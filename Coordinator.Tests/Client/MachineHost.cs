@@ -74,7 +74,7 @@ internal sealed class MachineHost
     public Queue<ClientFrame> Sent { get; } = new();
 
     /// <summary>
-    /// The watch requests with which the client observes the grants of its own session. If <see cref="ShowsObservers"/>
+    /// The watch requests that the client sent to observe the locks of its own session. If <see cref="ShowsObservers"/>
     /// is set, these requests are added to <see cref="Sent"/> instead.
     /// </summary>
     public List<ClientFrame> Observers { get; } = [];
@@ -82,8 +82,8 @@ internal sealed class MachineHost
     public bool ShowsObservers { get; init; }
 
     /// <summary>
-    /// Whether the simulated server has a quorum. If it does, it responds automatically to the queries with which the
-    /// client checks for a quorum.
+    /// Whether the simulated server has a quorum. A server with a quorum responds automatically to the client's quorum
+    /// checks.
     /// </summary>
     public bool HasQuorum { get; set; } = true;
 
@@ -112,7 +112,8 @@ internal sealed class MachineHost
     public void Pass(TimeSpan time) => Pass(time, time);
 
     /// <summary>
-    /// Advances the monotonic clock and the wall clock by separate amounts, and then ticks the machine.
+    /// Advances the monotonic clock and the wall clock by separate amounts, and then calls <c>Tick</c> on the client
+    /// state machine.
     /// </summary>
     public void Pass(TimeSpan monotonic, TimeSpan wall)
     {
@@ -121,7 +122,7 @@ internal sealed class MachineHost
         Drain();
     }
 
-    /// <summary>Advances time, ticking the machine at each instant that it requests.</summary>
+    /// <summary>Advances time and calls <c>Tick</c> on the client state machine whenever a tick is due.</summary>
     public void PassTicking(TimeSpan time)
     {
         TimeSpan end = Now.Monotonic + time;
@@ -182,16 +183,16 @@ internal sealed class MachineHost
         Drain();
     }
 
-    public void Response(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
+    public void Respond(ClientFrame frame, CommandResult result, string hint = "") => Receive(new ServerFrame
     {
         CorrelationId = frame.CorrelationId,
         Command = new CommandAnswer { Result = result, LeaderHint = hint },
     });
 
-    public void Response(ClientFrame frame, Outcome outcome, long token = 0) =>
-        Response(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
+    public void Respond(ClientFrame frame, Outcome outcome, long token = 0) =>
+        Respond(frame, new CommandResult { Outcome = outcome, Token = token, Floor = token });
 
-    public void Response(ClientFrame frame, ErrorCode error) => Response(frame, new CommandResult { Error = error });
+    public void Respond(ClientFrame frame, ErrorCode error) => Respond(frame, new CommandResult { Error = error });
 
     public void RespondToKeepAlive(ClientFrame frame, ErrorCode error = ErrorCode.Ok)
     {
@@ -242,7 +243,7 @@ internal sealed class MachineHost
                 Assert.Fail("Nothing was connected.");
             if (Sent.Count == 0)
                 Connect();
-            Response(Take(Command.OperationOneofCase.CreateSession),
+            Respond(Take(Command.OperationOneofCase.CreateSession),
                 new CommandResult { Outcome = Outcome.Done, SessionId = sessionId });
         }
         return (operation, caller, Take(Command.OperationOneofCase.AcquireLock));
@@ -251,7 +252,7 @@ internal sealed class MachineHost
     public (Holding Holding, object Caller) AcquireNow(string name = "orders/42", long token = 42)
     {
         var (_, caller, frame) = StartAcquire(TimeSpan.FromSeconds(5), name);
-        Response(frame, Outcome.Granted, token);
+        Respond(frame, Outcome.Granted, token);
         return (Assert.IsType<Completion.Acquired>(Completed[caller]).Holding, caller);
     }
 

@@ -6,8 +6,8 @@ using Coordinator.Tests.State;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Runs client state machines directly against the replicated state, at any feature level. Each frame is applied and
-/// gets its response immediately, unless the test delays it.
+/// Runs client state machines directly against the replicated state, at any feature level. Each request frame is
+/// applied and receives a response immediately, unless the test delays the frame.
 /// </summary>
 internal sealed class MachinesOnState(int level, StateSettings? settings = null)
 {
@@ -84,7 +84,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         foreach (WaitEnded ended in Group.Effects.WaitsEnded.ToArray())
         {
             if (_waiting.Remove(ended.EntryIndex, out (MachineHost Host, ClientFrame Frame) wait))
-                wait.Host.Response(wait.Frame, ended.Result);
+                wait.Host.Respond(wait.Frame, ended.Result);
         }
         return result;
     }
@@ -103,7 +103,8 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
         else if (frame.Query is { } query)
         {
             QueryAnswer response = Group.State.Query(query);
-            // Remove the position, because its group number differs from the one that the clients expect.
+            // Remove the log position from the response, because the position has a group number that the clients do
+            // not expect.
             response.Position = null;
             host.Receive(new ServerFrame { CorrelationId = frame.CorrelationId, Query = response });
         }
@@ -115,7 +116,7 @@ internal sealed class MachinesOnState(int level, StateSettings? settings = null)
             if (result.WaitIndex != 0)
                 _waiting[result.WaitIndex] = (host, frame);
             else
-                host.Response(frame, result.Result);
+                host.Respond(frame, result.Result);
         }
     }
 }

@@ -19,7 +19,7 @@ public sealed class MaximumHoldTests
         var (caller, frame) = Start();
         Assert.Equal(4_000_000, frame.Command.AcquireLock.MaxHoldUs);
         _host.Pass(TimeSpan.FromMilliseconds(300));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
 
         PassAlive(TimeSpan.FromMilliseconds(3639));
@@ -30,11 +30,11 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_lock_with_a_short_MaxHold_is_returned_after_one_round_trip_if_half_of_MaxHold_remains()
+    public void A_lock_is_returned_after_one_round_trip_if_half_of_its_MaxHold_remains()
     {
         var (caller, frame) = Start(Limited with { MaxHold = TimeSpan.FromMilliseconds(200) });
         _host.Pass(TimeSpan.FromMilliseconds(80));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
 
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
         // The MaxHold of 200 ms minus the clock drift margin (1 % plus 20 ms), counted from when the request was sent.
@@ -44,31 +44,31 @@ public sealed class MaximumHoldTests
     [Theory]
     [InlineData(4000, 3940)]
     [InlineData(2000, 2940)]
-    public void After_a_short_wait_the_lock_is_returned_at_once_and_a_later_query_can_only_extend_its_hold_time(int measuredMs, int remainingMs)
+    public void Querying_the_remaining_hold_time_never_shortens_the_lifetime_of_an_acquired_lock(int measuredMs, int remainingMs)
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(1));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Holding holding = Assert.IsType<Completion.Acquired>(Assert.Contains(caller, _host.Completed)).Holding;
 
-        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
+        _host.Respond(_host.TakeNext(sent => sent.Command?.CancelWait is not null), Outcome.Granted, 42);
         CompleteRemaining(TimeSpan.FromMilliseconds(measuredMs));
 
         Assert.Equal(TimeSpan.FromMilliseconds(remainingMs), holding.Lifetime!.Remaining(_host.Now));
     }
 
     [Fact]
-    public void An_expired_grant_is_released_and_the_next_local_caller_is_served()
+    public void An_expired_lock_is_released_and_requested_for_the_next_caller_of_the_same_client()
     {
         var (_, frame) = Start();
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         PassAlive(Hold);
 
         ClientFrame release = _host.TakeNext(sent => sent.Command?.ReleaseLock is not null);
         Assert.Equal(42, release.Command.ReleaseLock.Token);
         Assert.Equal("a", _host.Take(Command.OperationOneofCase.AcquireLock).Command.AcquireLock.Name);
-        _host.Response(release, ErrorCode.LockNotHeld);
+        _host.Respond(release, ErrorCode.LockNotHeld);
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class MaximumHoldTests
         Assert.Equal(1, mark.Command.CancelWait.RequestId);
         Assert.False(mark.Command.CancelWait.ReleaseIfGranted);
         PassAlive(TimeSpan.FromMilliseconds(500));
-        _host.Response(mark, Outcome.Granted, 42);
+        _host.Respond(mark, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         CompleteRemaining(TimeSpan.FromSeconds(3));
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
@@ -92,10 +92,10 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_grant_that_expires_before_it_is_returned_is_returned_as_lost()
+    public void The_caller_receives_a_lost_lock_if_the_lock_expires_before_the_acquire_call_completes()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Response(mark, ErrorCode.NotWaiting);
+        _host.Respond(mark, ErrorCode.NotWaiting);
 
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         Assert.True(holding.Lifetime!.IsOver(_host.Now));
@@ -108,7 +108,7 @@ public sealed class MaximumHoldTests
         object caller = _host.Submit(acquire);
         ClientFrame frame = Open();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
 
         _host.Cancel(acquire);
 
@@ -117,10 +117,10 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void Losing_the_session_while_the_client_queries_the_remaining_hold_time_returns_the_lock_as_lost()
+    public void The_caller_receives_a_lost_lock_if_the_session_is_lost_during_the_hold_time_query()
     {
         object caller = GrantLate(out ClientFrame mark);
-        _host.Response(mark, Outcome.Granted, 42);
+        _host.Respond(mark, Outcome.Granted, 42);
 
         _host.Receive(new ServerFrame { SessionEnded = new SessionEnded { SessionId = 7, Reason = "expired" } });
 
@@ -129,13 +129,13 @@ public sealed class MaximumHoldTests
     }
 
     [Fact]
-    public void A_reentered_lock_expires_together_with_the_first_grant()
+    public void Reentering_a_lock_does_not_extend_its_MaxHold()
     {
         var (_, frame) = Start(Limited with { IsShared = true });
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         PassAlive(TimeSpan.FromSeconds(2));
         _host.Submit(new AcquireOperation(Limited with { IsShared = true }, TimeSpan.Zero));
-        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Respond(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
 
         PassAlive(TimeSpan.FromSeconds(2));
 
@@ -146,13 +146,13 @@ public sealed class MaximumHoldTests
     public void An_upgrade_that_had_to_wait_gets_its_full_MaxHold()
     {
         var (reader, frame) = Start(Limited with { IsShared = true });
-        _host.Response(frame, Outcome.Granted, 41);
+        _host.Respond(frame, Outcome.Granted, 41);
         Holding holding = Assert.IsType<Completion.Acquired>(_host.Completed[reader]).Holding;
         object upgrade = _host.Submit(new AcquireOperation(holding, Timeout.InfiniteTimeSpan));
         PassAlive(TimeSpan.FromSeconds(3));
-        _host.Response(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
+        _host.Respond(_host.TakeNext(sent => sent.Command?.AcquireLock is not null), Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[upgrade]);
-        _host.Response(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
+        _host.Respond(_host.TakeNext(sent => sent.Command?.CancelWait is not null), ErrorCode.NotWaiting);
         CompleteRemaining(Hold);
 
         PassAlive(TimeSpan.FromSeconds(3));
@@ -170,7 +170,7 @@ public sealed class MaximumHoldTests
     private ClientFrame Open()
     {
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         return _host.Take(Command.OperationOneofCase.AcquireLock);
     }
 
@@ -178,7 +178,7 @@ public sealed class MaximumHoldTests
     {
         var (caller, frame) = Start();
         PassAlive(TimeSpan.FromSeconds(20));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.False(_host.Completed.ContainsKey(caller));
         mark = _host.TakeNext(sent => sent.Command?.CancelWait is not null);
         return caller;

@@ -4,7 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Client;
 
 /// <summary>
-/// Tests how the client detects revoked grants from the server's list of the grants that the session holds.
+/// Tests how the client detects revoked locks and permits. The client compares its own grants with the server's list of
+/// the session's grants.
 /// </summary>
 public sealed class NoticesTests
 {
@@ -16,7 +17,7 @@ public sealed class NoticesTests
     {
         var (_, _, frame) = _host.StartAcquire(FiveSeconds, "a");
         Assert.Empty(_host.Observers);
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
         Assert.Equal((7, 0), Observed(Assert.Single(_host.Observers)));
         _host.AcquireNow("b", 43);
         Assert.Single(_host.Observers);
@@ -43,7 +44,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_grant_is_not_lost_when_it_is_missing_from_a_server_list_that_is_older_than_the_grant()
+    public void A_lock_stays_held_when_it_is_missing_from_an_outdated_server_list_of_locks()
     {
         _host.AcquireNow("a", 42);
         Report(index: 41);
@@ -71,7 +72,7 @@ public sealed class NoticesTests
         Report(50, new SessionHolding { Name = "a", Token = 42, ReleaseRequested = true, ReleaseReason = "please" });
 
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
 
         Holding second = Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         Assert.Equal([(first, "please"), (second, "please")], _host.Asked);
@@ -79,7 +80,7 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_late_grant_is_lost_if_a_newer_server_list_of_grants_did_not_contain_it()
+    public void A_lock_is_lost_on_arrival_if_the_server_has_already_sent_a_newer_list_without_that_lock()
     {
         _host.AcquireNow("a", 42);
         object caller = _host.Submit(new AcquireOperation("b", FiveSeconds));
@@ -87,7 +88,7 @@ public sealed class NoticesTests
         Report(50, new SessionHolding { Name = "a", Token = 42 });
         Assert.Empty(_host.LostHoldings);
 
-        _host.Response(late, Outcome.Granted, 45);
+        _host.Respond(late, Outcome.Granted, 45);
 
         Assert.Equal([Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding], _host.LostHoldings);
     }
@@ -110,19 +111,19 @@ public sealed class NoticesTests
     {
         Holding read = ReadNow();
         _host.Submit(new AcquireOperation(read, FiveSeconds));
-        _host.Response(_host.Take(), ErrorCode.LockNotHeld);
+        _host.Respond(_host.Take(), ErrorCode.LockNotHeld);
         Assert.Equal([read], _host.LostHoldings);
     }
 
     [Fact]
-    public void A_read_lock_stays_held_when_the_server_lists_it_with_the_token_of_its_canceled_upgrade()
+    public void A_read_lock_stays_held_when_the_server_reports_the_fencing_token_of_a_canceled_upgrade()
     {
         Holding read = ReadNow();
         AcquireOperation upgrade = new(read, FiveSeconds);
         _host.Submit(upgrade);
         _host.Take();
         _host.Cancel(upgrade);
-        _host.Response(_host.Take(Command.OperationOneofCase.CancelWait), Outcome.Cancelled, 50);
+        _host.Respond(_host.Take(Command.OperationOneofCase.CancelWait), Outcome.Cancelled, 50);
 
         Report(60, new SessionHolding { Name = "a", Token = 50 });
 
@@ -134,7 +135,7 @@ public sealed class NoticesTests
     {
         Holding first = ReadNow();
         object caller = _host.Submit(new AcquireOperation(first.Request, TimeSpan.Zero));
-        _host.Response(_host.Take(), Outcome.Granted, 60);
+        _host.Respond(_host.Take(), Outcome.Granted, 60);
 
         Assert.Equal([first], _host.LostHoldings);
         Assert.Equal(60, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
@@ -162,9 +163,9 @@ public sealed class NoticesTests
 
         object caller = _host.Submit(new ReleaseOperation(both));
         Assert.Empty(_host.Sent);
-        _host.Response(a, ErrorCode.LockNotHeld);
+        _host.Respond(a, ErrorCode.LockNotHeld);
         Assert.False(_host.Completed.ContainsKey(caller));
-        _host.Response(b, Outcome.Released);
+        _host.Respond(b, Outcome.Released);
 
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
         object again = _host.Submit(new ReleaseOperation(both));
@@ -172,11 +173,11 @@ public sealed class NoticesTests
     }
 
     [Fact]
-    public void A_multi_lock_release_with_one_unconfirmed_lock_completes_at_the_request_timeout()
+    public void Releasing_several_locks_completes_at_the_request_timeout_if_one_release_is_not_confirmed()
     {
         Holding both = AcquireTwoNow();
         object caller = _host.Submit(new ReleaseOperation(both));
-        _host.Response(TakeRelease(), Outcome.Released);
+        _host.Respond(TakeRelease(), Outcome.Released);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(_host.Options.RequestTimeout);
@@ -190,10 +191,10 @@ public sealed class NoticesTests
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
         object first = _host.Submit(new AcquireOperation(one, FiveSeconds));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         object second = _host.Submit(new AcquireOperation(one, FiveSeconds));
-        _host.Response(_host.Take(), Outcome.Granted, 42);
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
 
         Report(50, new SessionHolding { Kind = HoldingKind.Semaphore, Name = "s", Token = 42, RequestId = 2 });
 
@@ -205,8 +206,8 @@ public sealed class NoticesTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a", "b"] }, FiveSeconds));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 
@@ -216,13 +217,13 @@ public sealed class NoticesTests
     {
         object caller = _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], IsShared = true }, FiveSeconds));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
     }
 
     [Fact]
-    public void Permits_with_the_same_token_stay_held_if_the_cluster_released_a_different_one_of_them()
+    public void Releasing_one_permit_does_not_mark_other_permits_with_the_same_token_as_lost()
     {
         AcquireRequest one = new() { Kind = HoldingKind.Semaphore, Names = ["s"], Permits = 1, Limit = 5 };
         Holding[] held = [Grant(), Grant(), Grant()];
@@ -239,9 +240,9 @@ public sealed class NoticesTests
             if (_host.Opened.Count == 0)
             {
                 _host.Connect();
-                _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+                _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
             }
-            _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
+            _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 42);
             return Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding;
         }
 

@@ -26,10 +26,10 @@ public sealed class RetryTests
         Assert.Equal([1, 2, 3], new[] { first, second, third }.Select(frame => frame.Command.RequestId));
         Assert.All([first, second, third], frame => Assert.Equal(1, frame.Command.AnsweredBelow));
 
-        _host.Response(second, Outcome.Done);
+        _host.Respond(second, Outcome.Done);
         _host.Submit(Put());
         Assert.Equal(1, _host.Take().Command.AnsweredBelow);
-        _host.Response(first, Outcome.Granted, 42);
+        _host.Respond(first, Outcome.Granted, 42);
         _host.Submit(Put());
         Assert.Equal(3, _host.Take().Command.AnsweredBelow);
     }
@@ -50,7 +50,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_request_whose_response_was_lost_completes_once_from_the_response_to_its_retry()
+    public void A_retried_request_completes_only_once_when_its_first_response_was_lost()
     {
         var (_, caller, frame) = _host.StartAcquire(Timeout.InfiniteTimeSpan);
         int old = _host.Link;
@@ -66,7 +66,7 @@ public sealed class RetryTests
         // A response from the previous connection is ignored, because the retry gets its own response.
         _host.Receive(old, response);
         Assert.Empty(_host.Completed);
-        _host.Response(repeat, Outcome.Granted, 42);
+        _host.Respond(repeat, Outcome.Granted, 42);
         _host.Receive(response);
         Assert.Equal(42, Assert.IsType<Completion.Acquired>(_host.Completed[caller]).Holding.Token);
     }
@@ -83,18 +83,18 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Response(put, error);
+        _host.Respond(put, error);
         Assert.Empty(_host.Sent);
         Assert.False(_host.Completed.ContainsKey(caller));
 
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(put, _host.Take());
-        _host.Response(put, Outcome.Done);
+        _host.Respond(put, Outcome.Done);
         Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Fact]
-    public void When_the_server_rejects_a_release_as_overloaded_the_client_suspends_one_lock_wait_to_make_room()
+    public void The_client_suspends_one_waiting_acquire_request_when_a_release_is_rejected_as_overloaded()
     {
         var (holding, _) = _host.AcquireNow();
         ClientFrame wait = new();
@@ -106,13 +106,13 @@ public sealed class RetryTests
         }
         object caller = _host.Submit(new ReleaseOperation(holding));
         ClientFrame release = _host.Take(Command.OperationOneofCase.ReleaseLock);
-        _host.Response(release, ErrorCode.Overloaded);
+        _host.Respond(release, ErrorCode.Overloaded);
 
         ClientFrame abandon = _host.Take();
         Assert.Equal((wait.CorrelationId, true), (abandon.CorrelationId, abandon.Abandon is not null));
         _host.PassTicking(TimeSpan.FromMilliseconds(100));
         Assert.Equal(release, _host.Take());
-        _host.Response(release, Outcome.Released);
+        _host.Respond(release, Outcome.Released);
         Assert.IsType<Completion.Released>(_host.Completed[caller]);
 
         _host.PassTicking(TimeSpan.FromSeconds(2));
@@ -131,7 +131,7 @@ public sealed class RetryTests
         Assert.IsType<Completion.Rejected>(host.Completed[host.Submit(Put())]);
 
         host.Submit(new HoldingOperation(holding, new Command { DowngradeLock = holding.ToDowngradeLock() }));
-        host.Response(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
+        host.Respond(host.Take(Command.OperationOneofCase.DowngradeLock), Outcome.Done);
         host.Submit(new ReleaseOperation(holding));
         host.Take(Command.OperationOneofCase.ReleaseLock);
     }
@@ -144,7 +144,7 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Response(_host.Take(), error);
+        _host.Respond(_host.Take(), error);
         Assert.Equal(error, Assert.IsType<Completion.Responded>(_host.Completed[caller]).Response.Result.Error);
     }
 
@@ -153,7 +153,7 @@ public sealed class RetryTests
     {
         object caller = _host.Submit(Put());
         _host.Connect();
-        _host.Response(_host.Take(), ErrorCode.InvalidTtl);
+        _host.Respond(_host.Take(), ErrorCode.InvalidTtl);
         Assert.Equal(ErrorCode.InvalidTtl, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
@@ -163,7 +163,7 @@ public sealed class RetryTests
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         ClientFrame put = _host.Take();
-        _host.Response(put, ErrorCode.NoQuorum);
+        _host.Respond(put, ErrorCode.NoQuorum);
         KeepAliveThrough(TimeSpan.FromSeconds(10));
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
 
@@ -174,7 +174,7 @@ public sealed class RetryTests
         ClientFrame revoke = Assert.Single(_host.Sent, frame => frame.Command is not null);
         Assert.Equal(put.Command.RequestId, revoke.Command.CancelWait.RequestId);
         _host.Sent.Clear();
-        _host.Response(revoke, ErrorCode.NotWaiting);
+        _host.Respond(revoke, ErrorCode.NotWaiting);
         ClientFrame next = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.True(next.Command.AnsweredBelow > put.Command.RequestId);
     }
@@ -191,24 +191,24 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_sent_once_in_an_ended_session_is_resent_in_a_new_session()
+    public void A_write_is_resent_in_a_new_session_if_its_first_attempt_fails_with_SessionNotFound()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
-        _host.Response(_host.Take(), ErrorCode.SessionNotFound);
+        _host.Respond(_host.Take(), ErrorCode.SessionNotFound);
         Assert.Single(_host.Lost);
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
         Assert.Equal(8, put.Command.SessionId);
-        _host.Response(put, Outcome.Done);
+        _host.Respond(put, Outcome.Done);
         Assert.IsType<Completion.Responded>(_host.Completed[caller]);
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_write_rejected_with_ReleaseNotChecked_has_an_unknown_outcome_only_if_it_was_sent_before(bool isRepeated)
+    public void ReleaseNotChecked_leaves_the_outcome_of_a_write_unknown_only_if_the_write_was_retried(bool isRepeated)
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
@@ -219,7 +219,7 @@ public sealed class RetryTests
             _host.Connect();
         }
 
-        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
+        _host.Respond(_host.TakeNext(frame => frame.Command is not null), ErrorCode.ReleaseNotChecked);
 
         if (isRepeated)
             Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
@@ -228,14 +228,14 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void A_write_sent_twice_in_an_ended_session_has_an_unknown_outcome()
+    public void A_write_has_an_unknown_outcome_if_its_retry_fails_with_SessionNotFound()
     {
         _host.AcquireNow();
         object caller = _host.Submit(Put());
         _host.Take();
         _host.Disconnect();
         _host.Connect();
-        _host.Response(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
+        _host.Respond(_host.TakeNext(frame => frame.Command is not null), ErrorCode.SessionNotFound);
         Assert.IsType<Completion.OutcomeUnknown>(_host.Completed[caller]);
     }
 
@@ -328,7 +328,7 @@ public sealed class RetryTests
         _host.Submit(Put());
         ClientFrame put = _host.Take();
         int old = _host.Link;
-        _host.Response(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
+        _host.Respond(put, new CommandResult { Error = ErrorCode.NotLeader }, hint: "http://leader:7400");
         Assert.Equal([old], _host.Disconnects);
         Assert.Equal("http://leader:7400", _host.Connects[^1]);
         _host.Connect();
@@ -346,7 +346,7 @@ public sealed class RetryTests
         MachineHost host = new(1024, endpoint);
         host.Submit(Put());
         host.Connect();
-        host.Response(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
+        host.Respond(host.Take(), new CommandResult { Error = ErrorCode.NotLeader }, hint);
         Assert.Empty(host.Disconnects);
     }
 
@@ -358,7 +358,7 @@ public sealed class RetryTests
         host.Connect();
         for (int i = 0; i < 4; i++)
         {
-            host.Response(host.Take(), ErrorCode.NotLeader);
+            host.Respond(host.Take(), ErrorCode.NotLeader);
             host.PassTicking(TimeSpan.FromMilliseconds(300));
         }
         Assert.Equal("http://two", host.Connects[^1]);
@@ -501,7 +501,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_oversized_request_is_not_resent_after_a_RequestTooLarge_failure_that_names_no_request(bool isRepeated)
+    public void An_oversized_request_is_not_resent_after_a_connection_level_RequestTooLarge_failure(bool isRepeated)
     {
         _host.AcquireNow();
         PutConfig large = new() { Key = "k", Value = ByteString.CopyFrom(new byte[Limits.RequestBytesMax]) };
@@ -556,13 +556,14 @@ public sealed class RetryTests
         Assert.Equal([-1, -1, 0], host.Sent.Select(frame => frame.Command.AcquireLock.WaitUs));
         host.Sent.Clear();
         object put = host.Submit(Put());
-        host.Response(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
+        host.Respond(host.Take(Command.OperationOneofCase.PutConfig), Outcome.Done);
         Assert.IsType<Completion.Responded>(host.Completed[put]);
 
-        // The open request limit does not reject a caller that reaches the head of the client's local queue.
+        // When a caller reaches the head of the client's local queue, its request is sent despite the open request
+        // limit.
         host.Submit(new ReleaseOperation(holding));
-        host.Response(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
-        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Respond(host.Take(Command.OperationOneofCase.ReleaseLock), Outcome.Released);
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
     }
 
@@ -579,16 +580,16 @@ public sealed class RetryTests
         host.Sent.Clear();
 
         object other = host.Submit(new AcquireOperation("other", Timeout.InfiniteTimeSpan));
-        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(host.Completed[other]);
         object tried = host.Submit(Permit(TimeSpan.Zero));
-        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), new CommandResult { Outcome = Outcome.NotAcquired });
         Assert.IsType<Completion.NotAcquired>(host.Completed[tried]);
 
         // Each grant lets the next local waiter send its request to the cluster.
-        host.Response(sent[0], Outcome.Granted, 51);
+        host.Respond(sent[0], Outcome.Granted, 51);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[0]]);
-        host.Response(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
+        host.Respond(host.Take(Command.OperationOneofCase.AcquireLock), Outcome.Granted, 52);
         Assert.IsType<Completion.Acquired>(host.Completed[waiting[2]]);
 
         static AcquireOperation Permit(TimeSpan wait) =>
@@ -612,7 +613,7 @@ public sealed class RetryTests
     }
 
     [Fact]
-    public void Shutdown_notifies_lock_holders_before_it_ends_the_session_and_then_waits_for_the_response()
+    public void Shutdown_notifies_lock_holders_before_ending_the_session()
     {
         _host.AcquireNow();
         object open = _host.Submit(new QueryOperation(new Query { GetConfig = new GetConfig { Key = "k" } }));
@@ -622,7 +623,7 @@ public sealed class RetryTests
         Assert.Equal(["SessionLost", "Send", "Completed"], _host.Order);
         Assert.IsType<Completion.Stopped>(_host.Completed[open]);
         Assert.False(_host.IsStopped);
-        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Respond(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
         Assert.Equal(TimeSpan.MaxValue, _host.Machine.NextTick());
     }
@@ -643,7 +644,7 @@ public sealed class RetryTests
         if (isCancelled)
         {
             _host.Cancel(job);
-            _host.Response(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
+            _host.Respond(_host.Take(Command.OperationOneofCase.CancelWait), ErrorCode.NoQuorum);
         }
 
         _host.Shutdown();
@@ -654,13 +655,13 @@ public sealed class RetryTests
         _host.Disconnect();
         _host.Connect();
         Assert.Equal(takenBack, _host.Take());
-        _host.Response(takenBack, Outcome.Cancelled, 50);
-        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
+        _host.Respond(takenBack, Outcome.Cancelled, 50);
+        _host.Respond(_host.Take(Command.OperationOneofCase.EndSession), Outcome.Done);
         Assert.True(_host.IsStopped);
     }
 
     [Fact]
-    public void After_a_session_loss_a_pending_request_with_a_minimum_hold_time_is_canceled_before_it_is_retried()
+    public void After_a_session_loss_the_client_cancels_a_request_with_a_minimum_hold_time_before_retrying_it()
     {
         _host.AcquireNow();
         object caller = _host.Submit(AtLeast("job"));
@@ -700,13 +701,13 @@ public sealed class RetryTests
     {
         _host.AcquireNow();
         _host.Shutdown();
-        _host.Response(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
+        _host.Respond(_host.Take(Command.OperationOneofCase.EndSession), ErrorCode.NoQuorum);
         int ticks = 0;
         while (!_host.IsStopped)
         {
             _host.Pass(_host.Machine.NextTick() - _host.Now.Monotonic);
             if (_host.Sent.TryDequeue(out ClientFrame? again))
-                _host.Response(again, ErrorCode.NoQuorum);
+                _host.Respond(again, ErrorCode.NoQuorum);
             Assert.InRange(++ticks, 1, 100);
         }
     }
@@ -730,7 +731,7 @@ public sealed class RetryTests
                 if (frame.KeepAlive is not null)
                     _host.RespondToKeepAlive(frame);
                 else if (frame.Command is { PutConfig: not null })
-                    _host.Response(frame, ErrorCode.NoQuorum);
+                    _host.Respond(frame, ErrorCode.NoQuorum);
             }
         }
     }

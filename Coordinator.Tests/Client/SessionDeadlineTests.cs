@@ -13,10 +13,10 @@ public sealed class SessionDeadlineTests
     private readonly MachineHost _host = new();
 
     [Fact]
-    public void A_session_is_valid_for_its_TTL_minus_the_drift_margin_counted_from_when_it_was_requested()
+    public void A_session_is_valid_from_the_request_time_for_its_TTL_minus_the_clock_drift_margin()
     {
         var (_, _, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5));
-        _host.Response(frame, Outcome.Granted, 42);
+        _host.Respond(frame, Outcome.Granted, 42);
 
         _host.Pass(MachineHost.Validity - Instant);
         Assert.Empty(_host.Lost);
@@ -36,7 +36,7 @@ public sealed class SessionDeadlineTests
         ClientFrame second = _host.Take();
         Assert.Equal(first, second);
 
-        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(second, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         _host.Pass(MachineHost.Validity - TimeSpan.FromSeconds(1) - Instant);
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);
@@ -50,14 +50,14 @@ public sealed class SessionDeadlineTests
         _host.Submit(new AcquireOperation("a", TimeSpan.FromSeconds(60)));
         _host.Connect();
         ClientFrame first = _host.Take();
-        _host.Response(first, ErrorCode.NoQuorum);
+        _host.Respond(first, ErrorCode.NoQuorum);
         _host.Pass(MachineHost.Validity / 2);
 
         ClientFrame second = _host.Take();
         Assert.NotEqual(first.Command.CreateSession.Nonce, second.Command.CreateSession.Nonce);
-        _host.Response(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(first, new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         Assert.Empty(_host.Opened);
-        _host.Response(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
+        _host.Respond(second, new CommandResult { Outcome = Outcome.Done, SessionId = 8 });
         Assert.Equal(8, Assert.Single(_host.Opened).Id);
     }
 
@@ -146,7 +146,7 @@ public sealed class SessionDeadlineTests
             _host.PassTicking(TimeSpan.FromMilliseconds(10));
         _host.Connect();
         Assert.Equal(end, _host.Take());
-        _host.Response(end, ErrorCode.SessionNotFound);
+        _host.Respond(end, ErrorCode.SessionNotFound);
         _host.PassTicking(TimeSpan.FromHours(1));
         Assert.Empty(_host.Sent);
     }
@@ -156,8 +156,8 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation(new AcquireRequest { Names = ["a"], LockDelay = TimeSpan.FromSeconds(5) }, TimeSpan.Zero));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
-        _host.Response(_host.Take(), Outcome.Granted, 42);
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
+        _host.Respond(_host.Take(), Outcome.Granted, 42);
         _host.Pass(MachineHost.Validity);
         Assert.Single(_host.Lost);
         Assert.Empty(_host.Sent);
@@ -226,7 +226,7 @@ public sealed class SessionDeadlineTests
         var (_, caller, frame) = _host.StartAcquire(TimeSpan.FromSeconds(5), sessionId: 8);
         Assert.Equal(8, frame.Command.SessionId);
         Assert.Equal(1, frame.Command.RequestId);
-        _host.Response(frame, Outcome.Granted, 50);
+        _host.Respond(frame, Outcome.Granted, 50);
         Assert.IsType<Completion.Acquired>(_host.Completed[caller]);
         Assert.Equal(SessionPhase.Over, holding.Session.Phase);
     }
@@ -250,7 +250,7 @@ public sealed class SessionDeadlineTests
     {
         _host.Submit(new AcquireOperation("a", Timeout.InfiniteTimeSpan));
         _host.Connect();
-        _host.Response(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
+        _host.Respond(_host.Take(), new CommandResult { Outcome = Outcome.Done, SessionId = 7, TtlUs = 5_000_000 });
         _host.Pass(TimeSpan.FromMilliseconds(4929));
         Assert.Empty(_host.Lost);
         _host.Pass(Instant);

@@ -18,7 +18,7 @@ public sealed class SharedReadersTests
     [Theory]
     [InlineData(FeatureLevels.HoldsApart)]
     [InlineData(FeatureLevels.HoldTimesApart)]
-    public void A_reader_that_inherits_an_expiring_read_lock_learns_of_the_loss_before_a_writer_gets_the_lock(int level)
+    public void A_reader_that_shares_an_expiring_read_lock_is_notified_before_a_writer_acquires_the_lock(int level)
     {
         MachinesOnState cluster = new(level);
         MachineHost client = cluster.Add();
@@ -57,7 +57,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_reader_that_waited_long_expires_at_its_own_MaxHold_while_other_readers_continue()
+    public void A_reader_that_had_to_wait_loses_its_lock_at_its_own_MaxHold_without_affecting_other_readers()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
@@ -75,7 +75,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_read_lock_is_reported_lost_if_its_grant_arrives_after_its_MaxHold_and_all_other_readers_have_left()
+    public void A_read_lock_is_reported_as_lost_if_the_grant_response_arrives_after_the_lock_has_expired()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();
@@ -147,7 +147,7 @@ public sealed class SharedReadersTests
     }
 
     [Fact]
-    public void A_late_response_to_an_earlier_cancel_request_does_not_let_a_reader_in_while_a_write_lock_is_held()
+    public void A_late_cancel_response_does_not_grant_a_read_lock_while_a_write_lock_is_held()
     {
         MachinesOnState cluster = new(FeatureLevels.HoldTimesApart);
         MachineHost client = cluster.Add();

@@ -48,7 +48,7 @@ public sealed class SignsOfLifeTests
     }
 
     [Fact]
-    public void With_no_response_pending_the_server_is_pinged_after_the_full_interval_and_gets_the_full_timeout()
+    public void An_idle_connection_uses_the_normal_ping_interval_and_ping_timeout()
     {
         Assert.Equal((LivenessAction.None, Interval), _life.Look(Ms(0)));
         Assert.Equal((LivenessAction.Ask, Interval), _life.Look(Ms(5000)));

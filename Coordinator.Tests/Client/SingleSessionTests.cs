@@ -38,7 +38,7 @@ public sealed class SingleSessionTests
     {
         Open();
         object caller = _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
-        _host.Response(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
+        _host.Respond(_host.Take(Command.OperationOneofCase.AcquireLock), ErrorCode.TooManyHoldings);
         Assert.Equal(ErrorCode.TooManyHoldings, Assert.IsType<Completion.Rejected>(_host.Completed[caller]).Code);
     }
 
@@ -46,7 +46,7 @@ public sealed class SingleSessionTests
     public void A_long_wait_does_not_block_later_requests_and_is_granted_normally()
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
-        _host.Response(acquire, Outcome.Granted, 42);
+        _host.Respond(acquire, Outcome.Granted, 42);
         Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
     }
 
@@ -54,26 +54,26 @@ public sealed class SingleSessionTests
     [InlineData(Outcome.Granted)]
     [InlineData(Outcome.Cancelled)]
     [InlineData(Outcome.None)]
-    public void After_a_reconnect_the_client_sends_a_cancel_request_to_learn_the_outcome_of_a_very_old_lock_wait(Outcome outcome)
+    public void After_a_reconnect_the_client_learns_the_outcome_of_a_stale_acquire_request_by_sending_CancelWait(Outcome outcome)
     {
         (object waiting, ClientFrame acquire) = WaitBehindMany();
         _host.Disconnect();
         _host.Connect();
         Assert.Equal(acquire, _host.TakeNext(frame => frame.Command is not null));
-        _host.Response(acquire, ErrorCode.RequestIdStale);
+        _host.Respond(acquire, ErrorCode.RequestIdStale);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.Equal((acquire.Command.RequestId, false), (cancel.Command.CancelWait.RequestId, cancel.Command.CancelWait.ReleaseIfGranted));
         if (outcome == Outcome.None)
-            _host.Response(cancel, ErrorCode.NotWaiting);
+            _host.Respond(cancel, ErrorCode.NotWaiting);
         else
-            _host.Response(cancel, outcome, outcome == Outcome.Granted ? 42 : 0);
+            _host.Respond(cancel, outcome, outcome == Outcome.Granted ? 42 : 0);
 
         if (outcome != Outcome.Granted)
         {
             _host.Pass(TimeSpan.FromMilliseconds(20));
             ClientFrame again = _host.Take(Command.OperationOneofCase.AcquireLock);
             Assert.True(again.Command.RequestId > cancel.Command.RequestId);
-            _host.Response(again, Outcome.Granted, 42);
+            _host.Respond(again, Outcome.Granted, 42);
         }
         Assert.IsType<Completion.Acquired>(_host.Completed[waiting]);
     }
@@ -87,7 +87,7 @@ public sealed class SingleSessionTests
         Assert.IsType<Completion.Cancelled>(_host.Completed[waiting]);
         ClientFrame cancel = _host.Take(Command.OperationOneofCase.CancelWait);
         Assert.True(cancel.Command.CancelWait.ReleaseIfGranted);
-        _host.Response(cancel, Outcome.Cancelled);
+        _host.Respond(cancel, Outcome.Cancelled);
         _host.Submit(new AcquireOperation("a", TimeSpan.Zero));
         _host.Take(Command.OperationOneofCase.AcquireLock);
     }
@@ -125,13 +125,13 @@ public sealed class SingleSessionTests
     {
         object caller = _host.Submit(new OpenSessionOperation());
         _host.Connect();
-        _host.Response(_host.Take(Command.OperationOneofCase.CreateSession),
+        _host.Respond(_host.Take(Command.OperationOneofCase.CreateSession),
             new CommandResult { Outcome = Outcome.Done, SessionId = 7 });
         return Assert.IsType<Completion.Opened>(_host.Completed[caller]).Session;
     }
 
     /// <summary>
-    /// Starts waiting for a lock, and then sends more requests than the number of results that the cluster stores per
+    /// Starts waiting for a lock, and then sends enough requests to exceed the cluster's limit on stored results per
     /// session.
     /// </summary>
     private (object Caller, ClientFrame Frame) WaitBehindMany(AcquireOperation? operation = null)
@@ -145,7 +145,7 @@ public sealed class SingleSessionTests
             _host.Submit(new WriteOperation(new Command { PutConfig = new PutConfig { Key = "k" } }));
             ClientFrame put = _host.Take(Command.OperationOneofCase.PutConfig);
             Assert.True(put.Command.RequestId - put.Command.AnsweredBelow < 1024);
-            _host.Response(put, Outcome.Done);
+            _host.Respond(put, Outcome.Done);
         }
         return (caller, acquire);
     }

@@ -29,7 +29,7 @@ public sealed class SlowConsumerTests
     }
 
     [Fact]
-    public void Too_many_buffered_bytes_suspend_the_watch_and_a_partly_received_revision_is_delivered_whole_later()
+    public void A_watch_is_suspended_when_too_many_bytes_are_buffered()
     {
         StreamHost watch = new(from: 1);
         const int Megabyte = 1024 * 1024;

@@ -24,7 +24,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void After_a_reconnect_a_watch_resumes_from_its_next_revision_and_sends_the_highest_log_index_it_has_seen()
+    public void A_watch_resumes_from_its_next_revision_after_a_reconnect()
     {
         StreamHost watch = new();
         watch.Receive(StreamHost.Page(8, StreamHost.Put(5)));
@@ -93,7 +93,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_watch_does_not_skip_the_rest_of_a_revision_when_a_batch_of_events_ends_in_the_middle_of_it()
+    public void A_watch_skips_no_events_when_a_revision_is_split_across_batches()
     {
         StreamHost watch = new();
         watch.Receive(Half(7, StreamHost.Put(6)));
@@ -309,7 +309,7 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public void A_session_watch_restarts_on_each_connection_and_ignores_notifications_older_than_the_last_one()
+    public void A_session_watch_ignores_outdated_notifications_after_a_reconnect()
     {
         MachineHost host = new() { ShowsObservers = true };
         host.Submit(new SessionStream(7));

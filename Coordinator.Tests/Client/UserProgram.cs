@@ -44,7 +44,8 @@ internal static class UserProgram
 
     /// <summary>
     /// Holds the lock "a" while every thread pool thread is blocked, until a line is read from standard input. If the
-    /// lock is lost, reports the time of the loss and the longest stall of the process in milliseconds.
+    /// lock is lost, the method prints the time of the loss and the duration of the longest process stall in
+    /// milliseconds.
     /// </summary>
     private static void Hold(string address)
     {
@@ -107,8 +108,8 @@ internal static class UserProgram
     }
 
     /// <summary>
-    /// Runs a server as a Windows service, and stops it as the service manager would when a line is read from standard
-    /// input.
+    /// Runs a server as a Windows service. When a line is read from standard input, the method stops the server in the
+    /// same way as the Windows service manager.
     /// </summary>
     /// <param name="place">The listen address and the data directory.</param>
     private static void Serve(string[] place)

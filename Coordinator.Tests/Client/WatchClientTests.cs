@@ -28,7 +28,7 @@ public sealed class WatchClientTests
             Entry = new Coordinator.Contracts.ConfigEntry { Key = "app/b", ModifyRevision = 5 },
             Previous = StreamHost.Put(4, "app/b").Entry,
         };
-        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5), deletion)));
+        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5), deletion)));
         Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(5, watch.Current.Revision);
         Assert.Equal(
@@ -40,7 +40,7 @@ public sealed class WatchClientTests
         silo.Break();
         (frame, responses) = await NextAsync(asked);
         Assert.Equal(6, frame.Watch.Config.FromRevision);
-        responses.TryWrite(Response(frame, StreamHost.Page(8, StreamHost.Put(7))));
+        responses.TryWrite(Respond(frame, StreamHost.Page(8, StreamHost.Put(7))));
         Assert.True(await next.WaitAsync(WaitTimeout));
         Assert.Equal(7, watch.Current.Revision);
     }
@@ -56,8 +56,8 @@ public sealed class WatchClientTests
         Task<bool> next = watch.MoveNextAsync().AsTask();
         (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
 
-        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5))));
-        responses.TryWrite(Response(frame, new WatchPage { Error = ErrorCode.Compacted, CompactedRevision = 40 }));
+        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        responses.TryWrite(Respond(frame, new WatchPage { Error = ErrorCode.Compacted, CompactedRevision = 40 }));
 
         Assert.True(await next.WaitAsync(WaitTimeout));
         RevisionCompactedException e = await Assert.ThrowsAsync<RevisionCompactedException>(
@@ -82,7 +82,7 @@ public sealed class WatchClientTests
 
         Task breaking = BreakOffAsync(client);
         (ClientFrame frame, ChannelWriter<ServerFrame> responses) = await NextAsync(asked);
-        responses.TryWrite(Response(frame, StreamHost.Page(6, StreamHost.Put(5))));
+        responses.TryWrite(Respond(frame, StreamHost.Page(6, StreamHost.Put(5))));
         await breaking.WaitAsync(WaitTimeout);
         ClientFrame abandon = (await NextAsync(asked)).Frame;
         Assert.NotNull(abandon.Abandon);
@@ -199,7 +199,7 @@ public sealed class WatchClientTests
     private static Task<(ClientFrame Frame, ChannelWriter<ServerFrame> Responses)> NextAsync(
         Channel<(ClientFrame, ChannelWriter<ServerFrame>)> asked) => asked.Reader.ReadAsync().AsTask().WaitAsync(WaitTimeout);
 
-    private static ServerFrame Response(ClientFrame frame, WatchPage page) =>
+    private static ServerFrame Respond(ClientFrame frame, WatchPage page) =>
         new() { CorrelationId = frame.CorrelationId, WatchPage = page };
 
     private static async Task BreakOffAsync(CoordinatorClient client)

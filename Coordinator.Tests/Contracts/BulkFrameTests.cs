@@ -32,7 +32,7 @@ public sealed class BulkFrameTests
                     _outgoing.AddBulk(pages[^1], pages[^1].CalculateSize());
                     break;
                 case 1:
-                    responses.Add(Response(step, size));
+                    responses.Add(Respond(step, size));
                     _outgoing.Add(responses[^1]);
                     break;
                 default:
@@ -49,7 +49,7 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void A_pre_encoded_batch_of_watch_events_decodes_normally_and_consecutive_equal_batches_are_parsed_once()
+    public void Consecutive_identical_pre_encoded_watch_batches_are_parsed_only_once()
     {
         WatchPage one = Page(0, 100).WatchPage, other = Page(0, 101).WatchPage;
         (long Id, WatchPage Page)[] sent = [(1, one), (300, one), (long.MaxValue, one), (4, other), (5, one), (0, one), (-1, one), (8, new()), (9, new())];
@@ -73,7 +73,7 @@ public sealed class BulkFrameTests
         for (int i = 1; i <= 100; i++)
             _outgoing.AddBulk(Page(i, size), Page(i, size).CalculateSize());
         Receive();
-        ServerFrame response = Response(1_000, 10);
+        ServerFrame response = Respond(1_000, 10);
         _outgoing.Add(response);
         Receive();
         Assert.Contains(response, _received);
@@ -84,7 +84,7 @@ public sealed class BulkFrameTests
     {
         ServerFrame page = Page(1, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
-        ServerFrame large = Response(2, Limits.ValueBytesMax), halfMessage = Response(3, FrameLimits.FrameBytesMax - 100);
+        ServerFrame large = Respond(2, Limits.ValueBytesMax), halfMessage = Respond(3, FrameLimits.FrameBytesMax - 100);
         for (int messages = 0; !_received.Contains(page); messages++)
         {
             _outgoing.Add(large);
@@ -96,10 +96,10 @@ public sealed class BulkFrameTests
     }
 
     [Fact]
-    public void A_large_bulk_frame_does_not_wait_for_all_other_large_frames_that_were_queued_before_it()
+    public void A_large_bulk_frame_can_overtake_large_frames_that_were_queued_earlier()
     {
         for (int i = 1; i <= 10; i++)
-            _outgoing.Add(Response(i, Limits.ValueBytesMax));
+            _outgoing.Add(Respond(i, Limits.ValueBytesMax));
         ServerFrame page = Page(11, Limits.ValueBytesMax);
         _outgoing.AddBulk(page, page.CalculateSize());
         // The decoder would fail if more frames were interleaved than the limit allows.
@@ -123,7 +123,7 @@ public sealed class BulkFrameTests
         WatchPage = new WatchPage { Events = { new ConfigEvent { Entry = Entry(bytes) } } },
     };
 
-    private static ServerFrame Response(long id, int bytes) =>
+    private static ServerFrame Respond(long id, int bytes) =>
         new() { CorrelationId = id, Query = new QueryAnswer { Entries = { Entry(bytes) } } };
 
     private static ConfigEntry Entry(int bytes) => new() { Key = "k", Value = ByteString.CopyFrom(new byte[bytes]) };

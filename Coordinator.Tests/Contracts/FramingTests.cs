@@ -182,7 +182,7 @@ public sealed class FramingTests
         Assert.Equal(code, FrameDecoder.ForSilo().Decode(message, [])?.Code);
 
     [Fact]
-    public void A_name_that_is_not_valid_UTF8_is_not_accepted_as_another_name()
+    public void A_name_with_invalid_UTF8_is_rejected_instead_of_being_decoded_as_a_different_name()
     {
         // GetLock.name = 0xFF, nested in a Query in a ClientFrame. The protobuf reader replaces the byte with U+FFFD.
         byte[] frame = [0x22, 5, 0x22, 3, 0x0a, 1, 0xff];

@@ -15,7 +15,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void A_request_whose_group_does_not_match_its_names_is_rejected()
+    public void A_request_is_rejected_if_its_resource_name_belongs_to_a_different_group()
     {
         Assert.Equal(new GroupRoute(2, null), GroupRules.Route(Put($"{In[2]}/key"), 2, Groups));
         AssertRejected(ErrorCode.SpansGroups, GroupRules.Route(Put($"{In[2]}/key"), 1, Groups));
@@ -26,7 +26,7 @@ public sealed class GroupRulesTests
     }
 
     [Fact]
-    public void Every_command_with_a_name_is_rejected_by_the_wrong_group()
+    public void Every_command_that_names_a_resource_is_rejected_when_sent_to_the_wrong_group()
     {
         string name = In[1];
         Command[] commands =

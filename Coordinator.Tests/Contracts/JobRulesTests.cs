@@ -30,7 +30,7 @@ public sealed class JobRulesTests
     }
 
     [Fact]
-    public void A_job_run_result_is_validated_and_only_failed_or_stopped_runs_can_request_a_retry()
+    public void An_invalid_job_run_result_is_rejected()
     {
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Failed, Message = new string('m', 256), RetryAfterUs = DayUs }));
         Expect(ErrorCode.Ok, End(new RunResult { Outcome = RunOutcome.Stopped, RetryAfterUs = 0 }));

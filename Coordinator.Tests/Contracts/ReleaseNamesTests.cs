@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Contracts;
 
 /// <summary>
-/// Tests the keys that store a settings rollout. Such a key belongs to the same group as the settings, and its name
-/// contains the key prefix of the settings.
+/// Tests the keys that store a settings rollout. A rollout key belongs to the same Raft group as the settings that it
+/// rolls out. The name of a rollout key contains the key prefix of those settings.
 /// </summary>
 public sealed class ReleaseNamesTests
 {

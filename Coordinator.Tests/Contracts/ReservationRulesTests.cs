@@ -14,6 +14,6 @@ public sealed class ReservationRulesTests
     [InlineData(100_000, Second, 1_500_000)]
     [InlineData(0, 6_400 * Second, 6_464 * Second)]
     [InlineData(0, long.MaxValue, long.MaxValue)]
-    public void The_interval_at_which_a_multi_lock_request_lets_other_requests_pass_grows_up_to_64_seconds(long sinceUs, long nowUs, long expectedUs) =>
+    public void The_yield_interval_of_a_multi_lock_request_grows_up_to_64_seconds(long sinceUs, long nowUs, long expectedUs) =>
         Assert.Equal(expectedUs, ReservationRules.NextYieldUs(sinceUs, nowUs));
 }

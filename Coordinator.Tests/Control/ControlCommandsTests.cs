@@ -51,7 +51,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     /// stored as a single value instead of one key per property.
     /// </summary>
     [Fact]
-    public async Task Later_files_override_earlier_files_even_if_one_stores_a_section_whole_and_another_in_parts()
+    public async Task Later_files_override_earlier_files_even_if_a_section_is_stored_as_a_single_value()
     {
         string first = FileOf("first.json", """{ "Shop": { "Currency": "EUR", "Name": "ours" }, "Empty": [], "None": null }""", Encoding.UTF8);
         string env = FileOf("more.env", "Sizes__0=S\nSizes__1=M\nShop/Open=true\n", Encoding.UTF8);
@@ -177,7 +177,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task Likely_secrets_are_masked_in_listings_and_exported_to_a_file_that_only_its_owner_can_read()
+    public async Task Likely_secrets_are_protected_in_listings_and_exported_files()
     {
         string file = FileOf("secret.json",
             """{ "ConnectionStrings": { "Main": "Host=x;Password=y" }, "Smtp": { "Password": "hunter2" }, "Name": "shop" }""", Encoding.UTF8);
@@ -389,8 +389,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     /// <summary>
-    /// Runs with and without the helper programs on PATH, such as <c>env</c> and <c>setpriv</c>, that coordctl uses to
-    /// launch commands.
+    /// Runs once with and once without coordctl's helper programs on PATH. coordctl uses these helpers, such as
+    /// <c>env</c> and <c>setpriv</c>, to launch commands.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -439,7 +439,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     /// <summary>Simulates two machines that run the same crontab line.</summary>
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task The_same_crontab_line_on_two_machines_runs_once_and_again_only_if_its_machine_dies()
+    public async Task A_cron_job_runs_on_a_second_machine_only_if_the_first_machine_dies()
     {
         string report = Path.Combine(_folder, "report"), done = Path.Combine(_folder, "done");
         // Schedule the job 12 hours from now, so that it does not become due again during the test.
@@ -529,7 +529,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    public async Task A_caller_with_partial_permissions_sees_the_permitted_locks_and_a_note_about_the_rest()
+    public async Task A_caller_with_partial_permissions_sees_only_the_permitted_locks()
     {
         await using CoordinatorClient other = new(group.Address);
         LockHandle awaited = await other.Locks.AcquireAsync("rights/b");
@@ -664,7 +664,7 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Category", "Slow")]
-    public async Task A_running_command_survives_the_revocation_of_its_access_token_only_if_the_token_file_was_updated(bool isReplaced)
+    public async Task A_running_command_survives_token_revocation_only_if_its_token_file_has_a_new_token(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";
         await using StateGateway state = new();

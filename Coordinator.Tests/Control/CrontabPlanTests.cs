@@ -17,7 +17,7 @@ public sealed class CrontabPlanTests
     /// take up to six minutes, and machines sometimes fail during a run.
     /// </summary>
     [Fact]
-    public void Each_scheduled_time_runs_at_most_once_never_early_and_is_repeated_only_after_a_loss()
+    public void A_scheduled_run_starts_again_only_if_the_previous_attempt_was_lost()
     {
         const int Times = 3_000;
         Random random = new(11);
@@ -94,7 +94,7 @@ public sealed class CrontabPlanTests
     }
 
     [Fact]
-    public void While_a_run_is_active_another_machine_waits_only_for_a_manual_run_or_a_run_that_is_not_due_yet()
+    public void A_machine_waits_behind_an_active_run_only_if_the_next_run_is_manual_or_not_due_yet()
     {
         JobRunInfo run = new() { DueUnixMs = 5 * Minute, StartedUnixMs = 5 * Minute, StartedAgoUs = 3 * Minute * 1_000 };
         JobInfo job = new() { DueAfterUnixMs = 5 * Minute, Run = run };

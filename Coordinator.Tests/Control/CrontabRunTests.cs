@@ -63,7 +63,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task If_a_machine_fails_during_a_run_a_waiting_machine_restarts_the_run_only_if_configured_to(bool isAgain)
+    public async Task A_waiting_machine_restarts_the_run_of_a_failed_machine_only_if_restarts_are_enabled(bool isAgain)
     {
         TaskCompletionSource<CrontabResult> never = new();
         Do = (run, _) => run.Attempt == 1 ? never.Task : Task.FromResult(Succeeded);
@@ -181,7 +181,7 @@ public sealed class CrontabRunTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_plain_lock_with_the_job_name_blocks_runs_and_a_missing_program_leaves_the_run_to_another_machine()
+    public async Task A_run_that_cannot_start_on_one_machine_remains_available_to_other_machines()
     {
         CoordinatorClient machine = _cluster.CreateClient("one"), old = _cluster.CreateClient("old");
         LockHandle held = await old.Locks.AcquireAsync(Job);

@@ -9,12 +9,14 @@ using Coordinator.Tests.Integrations;
 
 namespace Coordinator.Tests.Control;
 
-/// <summary>Tests that coordctl holds the lock until every process that it signaled to stop has exited.</summary>
+/// <summary>
+/// Tests that coordctl keeps holding the lock after it sends a stop signal, until all signaled processes have exited.
+/// </summary>
 public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     /// <summary>
-    /// Whether to simulate macOS. The tests run on Linux, once with the Linux code path and once with the parts of the
-    /// macOS code path that work there.
+    /// Whether to simulate macOS. The tests run twice on Linux. The first run uses the Linux code path. The second run
+    /// uses the parts of the macOS code path that also work on Linux.
     /// </summary>
     public static TheoryData<bool> Systems { get; } = [false, true];
 
@@ -125,7 +127,7 @@ public sealed class HeldSignalsTests(ServedGroup group) : IClassFixture<ServedGr
     [Theory]
     [InlineData("start-again", JobRunOutcome.HandedOver)]
     [InlineData("give-up", JobRunOutcome.Stopped)]
-    public async Task The_run_of_a_machine_that_shuts_down_follows_the_lost_run_policy(string ifLost, JobRunOutcome outcome)
+    public async Task A_run_interrupted_by_a_machine_shutdown_follows_the_lost_run_policy(string ifLost, JobRunOutcome outcome)
     {
         string started = Path.Combine(_folder, ifLost), job = $"signals/{ifLost}";
         using Process machine = Program(isMac: false).Start(

@@ -14,7 +14,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Settings_can_be_rolled_out_to_a_label_published_and_dropped()
+    public async Task A_settings_rollout_can_be_started_published_and_dropped()
     {
         await group.Client.Configuration.PutAsync("shell/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shell", group.Address, "canary", max: 10);
@@ -41,8 +41,8 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         while (!instances.Contains("canary", StringComparison.Ordinal) && !timeout.IsCancellationRequested);
         Assert.Contains("canary", instances, StringComparison.Ordinal);
 
-        // A rollout id that does not match is rejected. A script whose own rollout changed nothing therefore cannot
-        // drop a different rollout.
+        // The drop command fails if the given ID is not the ID of the current rollout. This check prevents a script
+        // from dropping an unrelated rollout when the script's own rollout changed nothing.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
         Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n",

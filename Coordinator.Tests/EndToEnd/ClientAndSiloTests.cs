@@ -28,7 +28,7 @@ public sealed class ClientAndSiloTests(RunningSilo running) : IClassFixture<Runn
             granted = await Http.PostAsJsonAsync(
                 new Uri(home.Address, "/v1/locks/a/b/acquire"), new { sessionId = session["sessionId"]!.GetValue<string>() });
         }
-        // On a busy machine, the session may expire before it acquires the lock.
+        // Retry, because on a busy machine the session may expire before it acquires the lock.
         while (granted.StatusCode == HttpStatusCode.NotFound);
         Assert.Equal(HttpStatusCode.OK, granted.StatusCode);
         long token = (await granted.Content.ReadFromJsonAsync<JsonNode>())!["token"]!.GetValue<long>();

@@ -65,7 +65,7 @@ public sealed partial class ClusterTests(RunningCluster cluster, ITestOutputHelp
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Killing_one_PostgreSQL_affects_one_peer_temporarily_and_the_others_keep_serving()
+    public async Task The_cluster_keeps_serving_requests_when_the_PostgreSQL_of_one_peer_is_killed()
     {
         int leader = await cluster.LeaderAsync();
         await using CoordinatorClient client = cluster.Client();

@@ -164,7 +164,7 @@ public sealed class DistributedLockTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Waiting_for_a_held_lock_ends_on_cancellation_or_with_a_timeout_error_that_names_the_holder()
+    public async Task A_wait_for_a_held_lock_ends_on_timeout_or_cancellation()
     {
         IDistributedLock ours = _provider.CreateLock("busy");
         await using IDistributedSynchronizationHandle held = await ours.AcquireAsync();

@@ -12,16 +12,18 @@ public sealed class FoldersAndOptionsTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_server_in_an_owner_only_folder_starts_and_restarts_after_being_killed_or_finding_truncated_files()
+    public async Task A_server_restarts_after_a_crash_when_only_the_owner_can_access_its_folder()
     {
-        // When the tests run as root, PostgreSQL runs as another user that cannot enter this folder, so the PostgreSQL
-        // data is stored elsewhere. For other users, the data stays in the folder.
+        // When the tests run as root, PostgreSQL runs as a different user that cannot access this folder. The
+        // PostgreSQL data is then stored elsewhere. When the tests do not run as root, the data is stored in this
+        // folder.
         using SiloHome home = new(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         SiloStart start = new()
         {
             // Use the default data directory, which is relative to the working directory.
             WithoutDefaultArgs = true,
-            // By default, root in a container lacks CAP_SYS_PTRACE and cannot inspect the processes of other users.
+            // Drop CAP_SYS_PTRACE to simulate root in a default container, where root cannot inspect the processes
+            // of other users.
             Launcher = Environment.IsPrivilegedProcess
                 ? ["setpriv", "--bounding-set", "-sys_ptrace", "--inh-caps", "-sys_ptrace"]
                 : [],

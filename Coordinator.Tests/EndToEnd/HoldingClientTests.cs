@@ -13,7 +13,7 @@ public sealed class HoldingClientTests(RunningSilo running)
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task A_multi_lock_grant_can_be_described_listed_asked_to_release_and_force_released()
+    public async Task Inspection_and_release_operations_work_on_locks_that_were_acquired_together()
     {
         SiloHome home = running.Home;
         await using CoordinatorClient first = ClientOf(home, "first");

@@ -30,8 +30,8 @@ public sealed class HttpPageTests
         {
             string command = example.CommandWith(home.Address, numbers);
             string response = await RunAsync(example.IsInBackground ? $"( {command} ) > /dev/null 2>&1" : command, example.IsStream);
-            // A background command may take effect a moment later, and a stream may start only after curl has timed
-            // out.
+            // Retry if the response can be late. A preceding background command may not have taken effect yet, and
+            // curl may time out before a stream starts.
             int attempts = example.IsStream ? 5 : afterBackground ? 100 : 0;
             for (int attempt = 0; attempt < attempts && !example.Fits(response, numbers); attempt++)
                 response = await RunAsync(command, example.IsStream);

@@ -34,7 +34,7 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task No_request_fails_while_two_servers_join_the_first_and_then_all_but_the_last_one_stop() => WhileAllLiveAsync(async () =>
+    public Task No_request_fails_while_servers_join_and_leave_the_cluster() => WhileAllLiveAsync(async () =>
     {
         SiloHome home = NewHome(), third = NewHome();
         SiloProcess a = Start(home, new SiloStart { SharesPostgres = true });
@@ -135,8 +135,8 @@ public sealed partial class JoiningSilosTests : IAsyncLifetime
     private static partial Regex ReadyAt();
 
     /// <summary>
-    /// Runs a scenario, and retries it if a server was declared dead. On a busy machine, a server can stall for
-    /// seconds, be declared dead by the others and exit.
+    /// Runs a scenario, and retries the scenario if a server was declared dead. On a busy machine, a server can stall
+    /// for seconds. The other servers then declare the stalled server dead, and it exits.
     /// </summary>
     private async Task WhileAllLiveAsync(Func<Task> course)
     {

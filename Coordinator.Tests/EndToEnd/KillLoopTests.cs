@@ -15,7 +15,7 @@ namespace Coordinator.Tests.EndToEnd;
 public sealed class KillLoopTests(ITestOutputHelper output)
 {
     [Fact]
-    public async Task A_server_killed_repeatedly_under_load_loses_nothing_and_serves_every_worker()
+    public async Task Killing_a_server_repeatedly_under_load_loses_no_acknowledged_write()
     {
         int kills = RunSize.Of("COORDINATOR_KILLS", 1);
         int seed = Random.Shared.Next();

@@ -32,7 +32,7 @@ public sealed class LockRunTests(ITestOutputHelper output)
     private long _notAcquired;
 
     [Fact]
-    public async Task Workers_lose_no_update_and_leak_no_lock_while_the_leader_is_killed_repeatedly()
+    public async Task Locks_stay_exclusive_while_the_leader_is_killed_repeatedly()
     {
         TimeSpan length = TimeSpan.FromSeconds(RunSize.Of("COORDINATOR_LOCK_RUN_SECONDS", 5));
         int seed = Random.Shared.Next();

@@ -10,8 +10,8 @@ using Coordinator.Tests.Silo;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Tests that a silo that requires TLS accepts connections to its Orleans ports only with a certificate from the
-/// cluster's certificate authority.
+/// Tests the Orleans ports of a silo that requires TLS. A caller must present a certificate from the cluster's
+/// certificate authority.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]

@@ -8,8 +8,8 @@ using ErrorCode = Coordinator.Contracts.ErrorCode;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Loses and replaces peers of a running cluster. A server whose database was deleted does not rejoin as its old peer.
-/// It forwards requests to the other servers until it has a new peer.
+/// Simulates the loss of Raft peers in a running cluster and replaces them. A server whose database was deleted does
+/// not rejoin as its old peer. That server forwards requests to the other servers until it has a new peer.
 /// </summary>
 internal sealed class PeersOfSilos(RunningCluster cluster, CoordinatorClient client) : IPeersApart
 {

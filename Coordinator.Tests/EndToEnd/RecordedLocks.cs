@@ -5,7 +5,8 @@ namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
 /// Acquires locks through the client and records the operations for a linearizability check. A caller cannot choose its
-/// session, so the history gives each acquire request its own session, which holds at most that one lock.
+/// session. The recorded history therefore assigns each acquire request a separate session, which holds at most one
+/// lock.
 /// </summary>
 internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> recorder)
 {
@@ -35,8 +36,8 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
                 recorder.Return(acquire, new LockOutput.Granted(handle.FencingToken));
                 return new RecordedHolding(recorder, caller, holder, handle);
             }
-            // Record the request as having no effect. The failure does not prove that the lock was held, because
-            // another caller of the same client may just have been ahead in the client's local queue.
+            // Record the request as having no effect. The failure does not prove that the lock was held. The request
+            // might only have been waiting behind another caller in the client's local queue.
             recorder.HadNoEffect(acquire);
         }
         catch (OperationCanceledException)
@@ -57,7 +58,8 @@ internal sealed class RecordedLocks(OperationRecorder<LockInput, LockOutput> rec
 }
 
 /// <summary>
-/// A granted lock whose release is recorded in the history, whether the caller releases it or its client shuts down.
+/// A granted lock that records its release in the operation history. Both an explicit release and a shutdown of the
+/// client are recorded.
 /// </summary>
 internal sealed class RecordedHolding(
     OperationRecorder<LockInput, LockOutput> recorder, int caller, long holder, LockHandle handle)

@@ -5,7 +5,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Tests that a server that cannot start reports the reason and the remedy in one message, and leaves nothing running.
+/// Tests failed server starts. The server must report the reason and the remedy in one message, and must leave no
+/// process running.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -40,7 +41,7 @@ public sealed class RejectedStartTests
     }
 
     [Fact]
-    public async Task Missing_PostgreSQL_binaries_are_reported_with_what_to_install_or_configure()
+    public async Task The_error_for_missing_PostgreSQL_binaries_explains_what_to_install_or_configure()
     {
         using SiloHome home = new();
         string empty = Directory.CreateDirectory(Path.Combine(home.Folder, "no-programs")).FullName;
@@ -51,7 +52,7 @@ public sealed class RejectedStartTests
     }
 
     [Fact]
-    public async Task An_unreachable_connection_string_is_reported_and_starts_no_private_PostgreSQL()
+    public async Task An_unreachable_database_fails_the_start_without_falling_back_to_a_private_PostgreSQL()
     {
         using SiloHome home = new();
         SiloStart start = new()

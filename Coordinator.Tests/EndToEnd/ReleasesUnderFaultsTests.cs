@@ -61,8 +61,8 @@ public sealed class ReleasesUnderFaultsTests(RunningCluster cluster, ITestOutput
     }
 
     /// <summary>
-    /// Performs a rollout as an operator would. After an error, it looks up the outcome and drops the rollout unless it
-    /// was published.
+    /// Performs a rollout as an operator would. After an error, this method looks up the outcome and drops the rollout
+    /// if it was not published.
     /// </summary>
     private static async Task<bool> TryReleaseAsync(CoordinatorClient client, string items)
     {

@@ -12,9 +12,9 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Rotates the secrets of three servers and their clients under load, through symbolic links as Kubernetes does. The
-/// servers and clients must pick up the new certificate (from an intermediate authority), client token, cluster secret
-/// and operator token.
+/// Rotates the secrets of three servers and their clients under load. The test replaces symbolic links, as Kubernetes
+/// does. The servers and clients must pick up the new certificate (from an intermediate authority), client token,
+/// cluster secret and operator token.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -103,8 +103,8 @@ public sealed class RenewedSecretsTests(ITestOutputHelper output)
             await load.ProgressAsync();
             output.WriteLine($"renewed: a round of the secret, {load.Failed} requests failed");
         }
-        // Restart each server with only the new secrets. The other servers, which reloaded the secrets while running,
-        // must accept it.
+        // Restart each server with only the new secrets. The other servers reloaded the secrets while running and must
+        // accept the restarted server.
         await cluster.RestartInTurnAsync("wss", options, _ => load.ProgressAsync());
         output.WriteLine($"renewed: {await load.EndAsync()}");
         Assert.Empty(load.Ledger.UncertainWrites);

@@ -25,7 +25,7 @@ public sealed class RestoredClusterTests : IDisposable
     public void Dispose() => _files.Dispose();
 
     [Fact]
-    public async Task Three_servers_restore_a_cluster_despite_mismatched_files_and_a_kill_during_the_restore()
+    public async Task A_cluster_restore_completes_after_mismatched_snapshot_files_and_a_killed_server()
     {
         Known[] known = await SaveAsync();
         var cluster = new RunningCluster { Args = silo => Restoring(silo == 2 ? Early : Late) };
@@ -56,7 +56,7 @@ public sealed class RestoredClusterTests : IDisposable
             }
             await cluster.Start(1).ReadyAsync();
 
-            // This check uses the time in which the restored cluster grants no locks yet.
+            // Run this check now, during the grace period in which the restored cluster grants no locks.
             await RejectedAsync(cluster, silo: 2);
             foreach (int silo in RunningCluster.All)
                 await CheckAsync(cluster.Urls[silo], known);

@@ -23,8 +23,9 @@ public sealed class RunningCluster : IAsyncLifetime
     private readonly Dictionary<int, SiloProcess> _silos = [];
 
     /// <summary>
-    /// A function that takes the indexes of two servers and returns the address at which the first connects to the
-    /// second. If <see langword="null"/>, servers connect directly to each other's listen address.
+    /// A function that takes the indexes of a source server and a target server, and returns the address that the
+    /// source uses to reach the target. If <see langword="null"/>, servers connect directly to each other's listen
+    /// address.
     /// </summary>
     internal Func<int, int, Uri>? LinkOf { get; init; }
 
@@ -128,8 +129,8 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Waits until every server reports the given number of voters, the given number of tolerated failures and the
-    /// given servers as hosts of the peers.
+    /// Waits until every server reports the expected group status: the number of voters, the number of tolerated
+    /// failures, and the servers that host the peers.
     /// </summary>
     internal async Task AwaitVotersAsync(int voters, int tolerated, params string[] silos)
     {
@@ -187,7 +188,8 @@ public sealed class RunningCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Waits until the server <paramref name="asked"/> knows a leader, and returns the index of the leader's server.
+    /// Waits until the server with index <paramref name="asked"/> reports a leader, and returns the index of the
+    /// leader's server.
     /// </summary>
     internal async Task<int> LeaderAsync(int asked = 0)
     {

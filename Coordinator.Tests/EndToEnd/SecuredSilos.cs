@@ -7,10 +7,10 @@ using Coordinator.Client.Connection;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Three servers of the cluster host that can be restarted one at a time with different files or options.
+/// Three servers that run in cluster host mode and can be restarted one at a time with different files or options.
 /// </summary>
 /// <param name="authority">
-/// The certificate authority file that the servers and the operator trust. It is read for each connection.
+/// The certificate authority file that the servers and the operator trust. The file is read for each connection.
 /// </param>
 /// <param name="operatorToken">Returns the path of the operator token file, given a server's data directory.</param>
 internal sealed class SecuredSilos(string authority, Func<string, string> operatorToken) : IAsyncDisposable

@@ -97,8 +97,8 @@ public sealed class ServiceTests
             await silo.StopAsync();
         }
 
-        // The next start finds the backup and does not create another. A missing service manager does not prevent the
-        // server from running.
+        // The restarted server finds the existing backup and does not create another. The server also runs even though
+        // the service manager is missing.
         SiloStart unmanaged = new() { Environment = { ["NOTIFY_SOCKET"] = Path.Combine(home.Folder, "nobody") } };
         await using (SiloProcess silo = SiloProcess.Start(home, unmanaged, options))
         {

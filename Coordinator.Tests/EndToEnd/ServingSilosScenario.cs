@@ -5,8 +5,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// The base class for tests that three server processes must pass with both the cluster host and the Orleans host. Each
-/// test must leave the servers running.
+/// The base class for tests that run against three server processes, with both the cluster host and the Orleans host.
+/// Each test must leave the servers running.
 /// </summary>
 public abstract class ServingSilosScenario(ITestOutputHelper output)
 {
@@ -22,7 +22,7 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
     protected abstract string LossesVariable { get; }
 
     [Fact]
-    public async Task A_write_through_any_server_is_readable_from_every_server_over_HTTP_and_the_native_client()
+    public async Task A_write_to_any_server_can_be_read_from_every_server()
     {
         foreach (int silo in Silos)
         {
@@ -77,11 +77,11 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
 
     private protected abstract Task<LostLeader> FindLeaderAsync();
 
-    /// <summary>The server that hosts the leader and that the test is about to kill or pause.</summary>
+    /// <summary>The leader's server, which the test is about to kill or pause.</summary>
     /// <param name="IsMadeUpForAsync">Waits until the other servers have recovered from the failure.</param>
     /// <param name="IsBackAsync">
-    /// Restarts the server and waits until the cluster is healthy. Returns <see langword="false"/> if the test machine
-    /// disturbed this round, which then does not count.
+    /// Restarts the server and waits until the cluster is healthy. Returns <see langword="false"/> if a disturbance on
+    /// the test machine affected this round. Such a round is not counted.
     /// </param>
     private protected sealed record LostLeader(int Silo, SiloProcess Process, Func<Task> IsMadeUpForAsync, Func<Task<bool>> IsBackAsync);
 }

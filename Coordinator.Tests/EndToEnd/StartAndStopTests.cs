@@ -8,7 +8,7 @@ using Npgsql;
 namespace Coordinator.Tests.EndToEnd;
 
 /// <summary>
-/// Tests that a server starts, stops and restarts, even after it or its PostgreSQL was killed or interrupted.
+/// Tests that a server starts, stops and restarts, even after the server or its PostgreSQL was killed or interrupted.
 /// </summary>
 [Collection(SiloProcesses.Name)]
 [Trait("Category", "Long")]
@@ -52,7 +52,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task The_server_recovers_from_a_killed_PostgreSQL_and_can_stop_while_PostgreSQL_hangs()
+    public async Task The_server_tolerates_a_killed_or_unresponsive_PostgreSQL()
     {
         using SiloHome home = new();
         await using SiloProcess first = SiloProcess.Start(home);
@@ -60,7 +60,7 @@ public sealed class StartAndStopTests
         await first.KillAsync();
         home.FindPostmaster()!.Kill();
         // Occupy the Orleans port of the killed silo, as an unrelated process might. The restarted server must still
-        // detect that the silo has exited.
+        // detect that the previous silo process has exited.
         string port = (await File.ReadAllTextAsync(Path.Combine(home.DataFolder, "orleans.ports"))).Split(' ')[0];
         using TcpListener stranger = new(IPAddress.Loopback, int.Parse(port, CultureInfo.InvariantCulture));
         try
@@ -69,7 +69,7 @@ public sealed class StartAndStopTests
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
-            // Another test's server took the port first, which has the same effect.
+            // Another test's server already occupies the port, which serves this test equally well.
         }
 
         await using SiloProcess second = SiloProcess.Start(home);
@@ -110,7 +110,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task A_start_interrupted_at_any_stage_leaves_no_process_and_the_next_start_succeeds()
+    public async Task The_next_start_succeeds_after_a_start_is_interrupted_at_any_stage()
     {
         using SiloHome home = new();
         int runs = 0;

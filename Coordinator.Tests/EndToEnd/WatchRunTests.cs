@@ -147,7 +147,7 @@ public sealed class WatchRunTests(ITestOutputHelper output)
     }
 
     /// <summary>Makes one random change.</summary>
-    /// <returns>The revision of the change, or 0 if there is none or it is unknown.</returns>
+    /// <returns>The revision of the change, or 0 if the change has no revision or the revision is unknown.</returns>
     private static async Task<long> ChangeAsync(CoordinatorClient client, Random random, string value)
     {
         string key = $"{Prefix}{random.Next(Keys)}";

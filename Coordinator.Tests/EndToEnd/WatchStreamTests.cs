@@ -92,7 +92,7 @@ public sealed class WatchStreamTests : IDisposable
     }
 
     [Fact]
-    public async Task Observing_an_election_can_be_resumed_after_the_server_is_killed()
+    public async Task An_election_observer_can_resume_after_the_server_is_killed()
     {
         string last;
         SiloProcess first = SiloProcess.Start(_home);

@@ -13,8 +13,8 @@ using Npgsql;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>
-/// Tests that Entity Framework Core saves within a <c>FenceSaveChanges</c> scope check the fencing token of the lock in
-/// the database.
+/// Tests that a <c>SaveChanges</c> call in Entity Framework Core checks the lock's fencing token in the database when
+/// the call is inside a <c>FenceSaveChanges</c> scope.
 /// </summary>
 public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest(server)
 {
@@ -26,7 +26,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public async Task A_paused_holder_cannot_save_with_or_without_an_explicit_transaction(bool isAsync, bool hasOwnTransaction)
+    public async Task A_paused_lock_holder_cannot_save_regardless_of_the_transaction_mode(bool isAsync, bool hasOwnTransaction)
     {
         await SaveAsync(Next, "34", isAsync, hasOwnTransaction);
         Assert.Equal("34", await StateAsync());
@@ -39,7 +39,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_context_whose_save_was_rejected_can_save_under_the_next_lock_and_outside_any_scope()
+    public async Task A_context_can_save_again_after_a_save_was_rejected_by_the_fence()
     {
         await SaveAsync(Next, "34", isAsync: true, hasOwnTransaction: false);
         await using Shop shop = new(Options());
@@ -60,7 +60,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// The lock must not affect the next code that uses the context, including code that rents the context from a pool.
+    /// The lock must not affect later users of the context, including code that rents the context from a pool.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -106,7 +106,9 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
             Assert.Equal(AutoTransactionBehavior.WhenNeeded, shop.Database.AutoTransactionBehavior);
     }
 
-    /// <summary>Simulates an interceptor that publishes events before a save, to handlers that also save.</summary>
+    /// <summary>
+    /// Simulates an interceptor that publishes events before a save. The event handlers also save changes.
+    /// </summary>
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, false)]
@@ -168,8 +170,9 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// An interceptor opens a fence scope after the save has started. For a single statement, Entity Framework Core has
-    /// by then decided to use no transaction, so the token cannot be checked and the save must fail.
+    /// An interceptor opens a fence scope after the save has started. If the save has only one statement, Entity
+    /// Framework Core has already decided not to use a transaction. The fencing token then cannot be checked, so the
+    /// save must fail.
     /// </summary>
     [Theory]
     [InlineData(true, 1, true)]
@@ -178,7 +181,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     [InlineData(false, 2, true)]
     [InlineData(false, 2, false)]
     [InlineData(false, 1, true)]
-    public async Task If_a_fence_scope_is_opened_during_a_save_the_save_either_checks_its_token_or_fails(
+    public async Task A_fence_scope_opened_during_a_save_never_allows_an_unchecked_write(
         bool isInScope, int changes, bool isAsync)
     {
         await ExecuteAsync("SELECT coordinator.assert_fence('stock/7', 40, 40)");
@@ -276,7 +279,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_connection_that_does_not_enlist_in_a_TransactionScope_checks_the_token_in_its_own_transaction()
+    public async Task A_non_enlisting_connection_checks_the_fencing_token_in_its_own_transaction()
     {
         await using Shop shop = new(new DbContextOptionsBuilder<Shop>().UseNpgsql(ConnectionString + ";Enlist=false").UseFences().Options);
         (await shop.Orders.SingleAsync()).State = "34";
@@ -338,7 +341,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    public async Task A_fence_scope_bound_to_a_context_stays_active_across_yield_return_and_async_method_boundaries()
+    public async Task A_context_bound_fence_scope_stays_active_across_iterators_and_async_methods()
     {
         await using Shop shop = new(Options());
         await foreach (int id in AddEachAsync())
@@ -406,7 +409,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     /// the transaction, unless the transaction is rolled back to an earlier savepoint.
     /// </summary>
     [Fact]
-    public async Task Other_statements_are_fenced_by_an_earlier_SaveChanges_in_the_same_transaction()
+    public async Task SaveChanges_fences_later_statements_in_the_same_transaction()
     {
         await SaveAsync(Next, "34", isAsync: true, hasOwnTransaction: false);
         await using Shop shop = new(Options());
@@ -472,7 +475,7 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_save_waits_for_another_transaction_under_the_same_lock_up_to_the_command_timeout_of_the_context()
+    public async Task A_save_blocked_by_another_transaction_uses_the_command_timeout_of_the_context()
     {
         await using NpgsqlConnection first = await Source.OpenConnectionAsync();
         await using NpgsqlTransaction writing = await first.BeginTransactionAsync();
@@ -545,8 +548,8 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     /// <summary>
-    /// An interceptor that performs a nested save during the first save. It then lets the next lock holder record its
-    /// higher token, and adds another change to the outer save.
+    /// An interceptor that performs a nested save during the first save. The interceptor then lets the next lock holder
+    /// record a higher fencing token. Finally, it adds another change to the outer save.
     /// </summary>
     private sealed class SavesFirst(Func<Task> comeNext, bool hasOwnTransaction, HeldLock? ownLock) : SaveChangesInterceptor
     {

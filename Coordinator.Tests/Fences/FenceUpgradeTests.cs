@@ -5,8 +5,8 @@ using Npgsql;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>
-/// Tests databases whose fences were installed by an earlier release, and applications of earlier releases that still
-/// use them.
+/// Tests databases whose fences were installed by an earlier release. Also tests applications that still use an earlier
+/// release with those fences.
 /// </summary>
 public sealed class FenceUpgradeTests(PostgresServer server) : FenceTest(server)
 {

@@ -3,8 +3,8 @@ using Coordinator.Client;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>
-/// A fake lock handle that reports itself as held until it is released, like a paused holder whose lock has passed to
-/// another client.
+/// A fake lock handle that reports the lock as held until the handle is released. It simulates a paused holder that
+/// does not know that another client now has the lock.
 /// </summary>
 internal sealed class HeldLock(long token, params string[] names) : LockHandle
 {

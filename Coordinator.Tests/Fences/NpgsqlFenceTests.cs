@@ -41,8 +41,8 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// The transactions of two successive lock holders overlap. The later one must wait, and must then either see the
-    /// write of the first or fail.
+    /// The transactions of two successive lock holders overlap. The second transaction must wait. It must then either
+    /// see the first transaction's write or fail.
     /// </summary>
     [Theory]
     [InlineData(IsolationLevel.ReadCommitted, true)]
@@ -78,7 +78,7 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     [Fact]
-    public async Task Concurrent_first_uses_of_a_resource_never_let_an_older_holder_write_after_a_newer_one()
+    public async Task An_older_holder_never_writes_after_a_newer_holder_when_both_race_to_use_a_new_resource()
     {
         const int Holders = 24;
         List<long> written = [];
@@ -130,11 +130,12 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// Several holders can have permits at the same time. Each reports a token floor, which is the lowest token that
-    /// was still held when it was granted. The fence rejects tokens below the highest floor that it has seen.
+    /// Several holders can have semaphore permits at the same time. Each holder reports a token floor, which is the
+    /// lowest token that was still held when that holder received its permit. The fence rejects tokens below the
+    /// highest floor reported so far.
     /// </summary>
     [Fact]
-    public async Task Concurrent_holders_can_write_until_a_newer_holder_reports_a_token_floor_above_their_token()
+    public async Task A_permit_holder_can_write_until_the_token_floor_rises_above_its_token()
     {
         await AssertAsync("pool", token: 10, floor: 10);
         await AssertAsync("pool", token: 12, floor: 10);
@@ -227,8 +228,8 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// The next lock holder has to wait until this transaction ends. The timeout and the keep-alives make PostgreSQL
-    /// end the transaction if its client hangs or disappears.
+    /// The next lock holder has to wait until this transaction ends. The idle timeout and the TCP keep-alives make
+    /// PostgreSQL end the transaction if the database client hangs or disappears.
     /// </summary>
     [Theory]
     [InlineData("0", "10min")]
@@ -261,8 +262,8 @@ public sealed class NpgsqlFenceTests(PostgresServer server) : FenceTest(server)
     }
 
     /// <summary>
-    /// A later version may have changed the function body. An older application that starts afterward must not
-    /// overwrite it.
+    /// A later version may have changed the body of the fence function. An older application that starts afterward must
+    /// not overwrite the newer function.
     /// </summary>
     [Fact]
     public async Task An_older_installer_does_not_modify_a_newer_version()

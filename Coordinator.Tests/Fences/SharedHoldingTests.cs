@@ -16,7 +16,7 @@ public sealed class SharedHoldingTests(PostgresServer server) : FenceTest(server
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_former_holder_is_rejected_after_its_successor_writes_even_while_an_older_holder_remains(bool isAsync)
+    public async Task A_revoked_permit_holder_is_rejected_even_while_an_older_permit_is_still_held(bool isAsync)
     {
         await using TestCluster cluster = new();
         SemaphoreHandle earlier = await AcquireAsync(cluster);

@@ -57,7 +57,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_former_holder_from_the_older_cluster_is_rejected_before_it_learns_of_its_loss(bool isAsync)
+    public async Task A_former_holder_from_the_older_cluster_is_rejected_before_it_notices_the_lost_lock(bool isAsync)
     {
         CoordinatorClient other = _older.CreateClient("other");
         LockHandle former = new UnknowingLockHandle(await _older.CreateClient("former").Locks.AcquireAsync(Name));
@@ -72,7 +72,7 @@ public sealed class TwoClustersTests(PostgresServer server) : FenceTest(server),
     }
 
     [Fact]
-    public async Task A_holder_that_cannot_query_its_cluster_is_rejected_immediately_and_its_transaction_aborts()
+    public async Task A_holder_that_cannot_query_its_cluster_is_rejected_immediately()
     {
         LockHandle older = await _older.CreateClient().Locks.AcquireAsync(Name);
         await ShipAsync(await _newer.CreateClient().Locks.AcquireAsync(Name), "newer");

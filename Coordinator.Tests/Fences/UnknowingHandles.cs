@@ -3,8 +3,8 @@ using Coordinator.Client;
 namespace Coordinator.Tests.Fences;
 
 /// <summary>
-/// A handle that simulates a holder that never learns that its lock was lost. It keeps a reference to the original
-/// handle, because the client releases the lock when that handle is garbage collected.
+/// A lock handle whose holder never learns that the lock was lost. This class keeps a reference to the original handle,
+/// because the client releases the lock when the original handle is garbage collected.
 /// </summary>
 internal sealed class UnknowingLockHandle(LockHandle held) : LockHandle(held.Runtime, held.Holding)
 {

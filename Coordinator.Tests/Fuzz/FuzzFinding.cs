@@ -1,4 +1,4 @@
 namespace Coordinator.Tests.Fuzz;
 
-/// <summary>Thrown when the server behaves in a way that no input may cause.</summary>
+/// <summary>Thrown when the server shows behavior that is incorrect for any input.</summary>
 internal sealed class FuzzFinding(string message) : Exception(message);

@@ -23,7 +23,7 @@ internal sealed class FuzzTarget(Uri address, long sparedSession)
     public int Port => address.Port;
 
     /// <summary>
-    /// Returns whether the text of a fuzz case is free of the session id of the <see cref="Bystander"/> client.
+    /// Returns true if the text of a fuzz case does not contain the session id of the <see cref="Bystander"/> client.
     /// </summary>
     public bool Spares(string text) => sparedSession == 0 || !_spared.IsMatch(text);
 

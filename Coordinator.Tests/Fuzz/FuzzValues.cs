@@ -39,7 +39,9 @@ internal static class FuzzValues
         _ => random.Next(1, 100),
     };
 
-    /// <summary>Generates usually a few bytes, and occasionally more than any limit allows.</summary>
+    /// <summary>
+    /// Generates a random byte array. The array is usually short, but occasionally exceeds every size limit.
+    /// </summary>
     public static byte[] Bytes(Random random)
     {
         byte[] bytes = new byte[random.Next(300) switch

@@ -24,7 +24,8 @@ internal sealed record HttpCase(byte[] Bytes, bool Framed, bool Stalls)
 }
 
 /// <summary>
-/// Generates requests from the list of routes, and then violates the rules of HTTP, JSON and the Coordinator API.
+/// Generates HTTP requests from the list of routes, and then alters them to violate the rules of HTTP, JSON and the
+/// Coordinator API.
 /// </summary>
 internal sealed class HttpCaseSource(Random random, FuzzTarget target, IReadOnlyList<HttpRoute> routes)
 {

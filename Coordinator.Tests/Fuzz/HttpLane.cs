@@ -8,7 +8,8 @@ namespace Coordinator.Tests.Fuzz;
 internal sealed class HttpLane(FuzzTarget target) : IDisposable
 {
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(30);
-    // How long to wait for a response before the client closes its sending side. Kestrel does not respond after that.
+    // How long the client waits for a response before it closes its sending side of the connection. Kestrel sends no
+    // response after the sending side is closed.
     private static readonly TimeSpan ResponseTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(50);
 

@@ -13,7 +13,7 @@ internal sealed class HttpResponseReader(NetworkStream stream)
     private readonly byte[] _chunk = new byte[32 * 1024];
     private readonly ArrayBufferWriter<byte> _received = new();
 
-    /// <summary>Reads the next response. A connection reset throws.</summary>
+    /// <summary>Reads the next response. Throws an exception if the connection is reset.</summary>
     /// <returns>The response, or <see langword="null"/> if the connection has ended.</returns>
     public async Task<HttpReply?> ReadAsync(bool isHead, CancellationToken deadline)
     {

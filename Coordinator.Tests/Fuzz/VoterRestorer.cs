@@ -11,7 +11,7 @@ internal sealed class VoterRestorer(CoordinatorClient client)
     private const int Voters = 3;
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The number of membership changes made to undo those of the fuzzing clients.</summary>
+    /// <summary>The number of membership changes that this class made to undo the fuzzing clients' changes.</summary>
     public int Repairs { get; private set; }
 
     public async Task RunAsync(CancellationToken stopping)

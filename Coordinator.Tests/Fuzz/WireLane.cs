@@ -11,8 +11,8 @@ namespace Coordinator.Tests.Fuzz;
 /// </summary>
 internal sealed class WireLane(FuzzTarget target) : IDisposable
 {
-    // The base of the correlation id of the marker request, which is sent after each fuzz case. Its response proves
-    // that the server has read the whole case. The id is far from any generated id.
+    // The base value for the correlation ids of marker requests. The client sends a marker request after each fuzz
+    // case, and the response proves that the server has read the whole case. This value is far from any generated id.
     private const long MarkerBase = 1L << 61;
     private static readonly Query MarkerQuery = new() { Serializable = true, GetConfig = new GetConfig { Key = "marker" } };
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
@@ -37,8 +37,9 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
         HashSet<long> expected = Expected(sent, out bool spares);
         if (!spares)
         {
-            // The case names the bystander's session and is not sent. The local decoder has already consumed it and no
-            // longer matches the server's decoder, so discard the connection.
+            // Do not send this fuzz case, because it refers to the session of the well-behaved client that runs
+            // alongside the fuzzer. The local decoder has already consumed the case and no longer matches the server's
+            // decoder, so discard the connection.
             Drop();
             return;
         }
@@ -62,7 +63,8 @@ internal sealed class WireLane(FuzzTarget target) : IDisposable
     }
 
     /// <summary>
-    /// Returns the correlation ids that must get a response, according to the production frame decoder.
+    /// Decodes a fuzz case with the production frame decoder, and returns the correlation ids of the requests that must
+    /// get a response.
     /// </summary>
     private HashSet<long> Expected(WireCase sent, out bool spares)
     {

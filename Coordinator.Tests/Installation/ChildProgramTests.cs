@@ -7,7 +7,9 @@ namespace Coordinator.Tests.Installation;
 
 public sealed class ChildProgramTests
 {
-    /// <summary>Simulates pg_ctl on Windows, whose server process inherits its output handles.</summary>
+    /// <summary>
+    /// Simulates pg_ctl on Windows, where the PostgreSQL server process inherits the output handles of pg_ctl.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

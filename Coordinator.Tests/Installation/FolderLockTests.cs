@@ -9,7 +9,7 @@ public sealed class FolderLockTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_locked_folder_is_rejected_with_its_path_and_the_pid_of_its_holder()
+    public void The_error_for_a_locked_folder_includes_the_folder_path_and_the_pid_of_the_lock_holder()
     {
         using FolderLock held = FolderLock.Take(_folder);
         StartupException rejection = Assert.Throws<StartupException>(() => FolderLock.Take(_folder));
@@ -42,7 +42,7 @@ public sealed class FolderLockTests : IDisposable
     }
 
     [Fact]
-    public void A_data_directory_below_a_file_is_rejected_with_the_path()
+    public void A_data_directory_is_rejected_if_its_parent_path_is_a_file()
     {
         string file = Path.Combine(_folder, "file");
         File.WriteAllText(file, "");

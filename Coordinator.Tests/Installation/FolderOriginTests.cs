@@ -21,7 +21,7 @@ public sealed class FolderOriginTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_copied_data_directory_is_reported_once_and_a_moved_one_is_not_reported()
+    public void Copying_a_data_directory_is_reported_once_but_moving_it_is_not_reported()
     {
         if (!OperatingSystem.IsLinux())
             return;
@@ -57,7 +57,7 @@ public sealed class FolderOriginTests : IDisposable
     }
 
     [Fact]
-    public void A_silo_with_a_copied_data_directory_does_not_treat_the_original_silo_as_its_own_previous_instance()
+    public void A_silo_with_a_copied_data_directory_does_not_treat_itself_as_a_restart_of_the_original_silo()
     {
         if (!OperatingSystem.IsLinux())
             return;

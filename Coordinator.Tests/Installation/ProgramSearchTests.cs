@@ -13,7 +13,7 @@ public sealed class ProgramSearchTests : IDisposable
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     [Fact]
-    public async Task The_newest_standard_folder_is_chosen_by_numeric_version()
+    public async Task The_standard_installation_folder_with_the_highest_version_number_is_chosen()
     {
         Install("usual/9.6/bin", "9.6.24");
         Install("usual/15/bin", "15.4");
@@ -47,7 +47,7 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     [Fact]
-    public async Task A_data_directory_whose_version_is_not_installed_is_rejected_with_both_versions()
+    public async Task A_data_directory_is_rejected_if_its_PostgreSQL_version_is_not_installed()
     {
         Install("usual/17/bin", "17.1");
         StartupException rejection = await Assert.ThrowsAsync<StartupException>(() => FindAsync(dataMajor: 14));
@@ -101,8 +101,8 @@ public sealed class ProgramSearchTests : IDisposable
     }
 
     /// <summary>
-    /// Waits until the program can be executed. Execution fails with "text file busy" while a process that another test
-    /// has just forked still holds an inherited write handle to the file.
+    /// Waits until the program can be executed. A process forked by another test can briefly inherit a write handle to
+    /// the program file. While that handle is open, execution fails with "text file busy".
     /// </summary>
     private static void WaitUntilItStarts(string program)
     {

@@ -77,7 +77,7 @@ public sealed class AspireTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Every_host_name_that_Aspire_gives_to_callers_is_allowed(bool isContainer)
+    public async Task The_server_allows_every_host_name_that_Aspire_passes_to_clients(bool isContainer)
     {
         IResourceBuilder<IResourceWithEndpoints> coordinator = isContainer
             ? _builder.AddCoordinator("coordinator", token: GivenToken()).WithContainerNetworkAlias("locks")

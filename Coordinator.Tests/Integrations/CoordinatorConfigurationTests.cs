@@ -65,7 +65,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task For_conflicting_keys_the_longer_key_wins_and_then_the_most_recently_written()
+    public async Task When_keys_conflict_the_longest_key_wins_and_the_latest_write_breaks_ties()
     {
         await Stored.PutAsync("order/Shop/Currency", "CHF");
         await PutJsonAsync("order/Shop", """{"Currency":"EUR","Sizes":["S","M","L"],"Name":"ours"}""");
@@ -124,7 +124,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     [Theory]
     [InlineData("""{"Max":20""")]
     [InlineData("""{"Max":20,,}""")]
-    public async Task Malformed_JSON_that_replaces_a_document_is_ignored_instead_of_treated_as_text(string broken)
+    public async Task Malformed_JSON_is_ignored_if_the_previous_value_was_valid_JSON(string broken)
     {
         string key = $"slip{broken.Length}/Shop";
         await Stored.PutAsync(key, """{"Max":10}""");
@@ -207,7 +207,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task A_JSON_array_replaces_a_whole_earlier_list_but_an_indexed_key_changes_only_one_item()
+    public async Task A_JSON_array_replaces_the_whole_list_from_an_earlier_source()
     {
         await PutJsonAsync("lists/Shop", """{"Limits":{"Sizes":["S","M","L"],"Colours":["red","green"]}}""");
         await PutJsonAsync("lists/Shop/Limits", """{"Sizes":["XL"],"Colours":[]}""");
@@ -332,7 +332,8 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
         Assert.Equal(("1", "1"), (running["a"], running["b"]));
         Assert.Contains("moved/b", File.ReadAllText(copy), StringComparison.Ordinal);
 
-        // When the original cluster returns, the provider accepts its settings again, although its revisions are lower.
+        // When the original cluster is reachable again, the provider accepts that cluster's settings even though their
+        // revision numbers are lower.
         Turn(group);
         await Stored.PutAsync("moved/a", "2");
         await UntilAsync(() => running["a"] == "2");
@@ -357,7 +358,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     /// restore.
     /// </summary>
     [Fact]
-    public async Task A_cluster_that_has_a_key_of_the_previous_cluster_is_treated_as_restored_from_it()
+    public async Task A_new_cluster_is_treated_as_a_restored_backup_if_it_shares_a_key_with_the_previous_cluster()
     {
         string copy = Path.Combine(_folder.FullName, "copy.json");
         await using FakeSilo former = await StartAsync("former"), restored = await StartAsync("restored");
@@ -388,7 +389,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Options_and_feature_flags_are_updated_and_an_invalid_value_does_not_stop_updates()
+    public async Task Options_and_feature_flags_keep_updating_after_an_invalid_value()
     {
         await Stored.PutAsync("options/Shop/Items", "5");
         await Stored.PutAsync("options/FeatureManagement/Beta", "false");
@@ -467,7 +468,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public void An_unavailable_cluster_at_startup_fails_with_its_address_and_a_hint_about_Optional()
+    public void The_startup_error_for_an_unavailable_cluster_includes_the_address_and_suggests_the_Optional_setting()
     {
         InvalidOperationException e = Assert.Throws<InvalidOperationException>(
             () => Build("away", "http://127.0.0.1:1", options => options.StartTimeout = Short));
@@ -513,7 +514,7 @@ public sealed class CoordinatorConfigurationTests(ServedGroup group) : IClassFix
     }
 
     [Fact]
-    public async Task Settings_survive_an_outage_and_are_reloaded_if_the_missed_revisions_were_compacted()
+    public async Task Settings_are_reloaded_after_an_outage_if_the_missed_revisions_were_compacted()
     {
         await using LinkRelay relay = group.Relay();
         await Stored.PutAsync("compacted/a", "1");

@@ -10,7 +10,7 @@ public sealed class CrowdedConnectionTests(ServedGroup group) : IClassFixture<Se
     private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     [Fact]
-    public async Task Waiting_tasks_get_their_permits_and_locks_when_the_client_is_at_its_limit_of_waiting_requests()
+    public async Task Queued_acquire_requests_succeed_when_the_client_is_at_its_limit_of_waiting_requests()
     {
         await using CoordinatorClient client = new(group.Address);
         string[] names = ["imports/1", "imports/2"];

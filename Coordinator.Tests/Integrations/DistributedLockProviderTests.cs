@@ -67,7 +67,7 @@ public sealed class DistributedLockProviderTests
     }
 
     [Fact]
-    public async Task During_a_migration_a_lock_taken_from_both_providers_excludes_users_of_either_provider()
+    public async Task A_lock_that_combines_the_old_and_new_providers_blocks_users_of_either_provider()
     {
         await using TestCluster cluster = new();
         await using TestCluster old = new();

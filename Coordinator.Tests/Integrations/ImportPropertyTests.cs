@@ -13,7 +13,7 @@ public sealed class ImportPropertyTests
     private static readonly string[] Names = ["Shop", "shop", "Sizes", "Limits", "text/css", "a__b", "Beta", "EnabledFor", "0", "1", "A:B"];
 
     [Fact]
-    public void An_application_sees_the_values_of_the_last_file_and_a_repeated_import_changes_nothing() =>
+    public void An_application_sees_the_values_of_the_last_imported_file() =>
         TestSeeds.Run(1, 30, seed => ImportAsync(new Random(seed)).GetAwaiter().GetResult());
 
     private static async Task ImportAsync(Random random)

@@ -23,7 +23,7 @@ public sealed class InApplicationConsoleTests(PostgresServer server) : InApplica
     private const string UserHeader = "X-User";
 
     [Fact]
-    public async Task Application_authorization_controls_access_and_an_unprotected_mapping_rejects_all_requests()
+    public async Task Mapped_endpoints_require_an_authorization_policy_or_AllowAnonymous()
     {
         await using WebApplication app = await StartAsync(app =>
         {

@@ -151,7 +151,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Leases_survive_a_database_copy_if_a_running_instance_saw_that_no_write_was_lost()
+    public async Task Leases_survive_a_suspected_database_copy_if_a_running_instance_confirmed_that_no_write_was_lost()
     {
         IHost instance = await StartInstanceAsync();
         await Of(instance).Leases.AcquireAsync(LeaseName, "first", Day, renews: false);
@@ -167,7 +167,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task After_pg_upgrade_a_released_lease_does_not_extend_the_grace_period_and_the_key_history_is_kept()
+    public async Task A_released_lease_does_not_extend_the_grace_period_after_pg_upgrade()
     {
         IHost instance = await StartInstanceAsync();
         ConfigRevision first = await Of(instance).Configuration.PutAsync("color", "green");
@@ -187,7 +187,7 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task After_a_restore_a_released_lease_extends_the_grace_period_because_it_may_have_been_acquired_again()
+    public async Task A_released_lease_extends_the_grace_period_after_a_database_restore()
     {
         IHost instance = await StartInstanceAsync();
         await (await Of(instance).Leases.AcquireAsync(LeaseName, "first", Day, renews: false)).ReleaseAsync();
@@ -246,8 +246,8 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     /// <summary>
-    /// Deletes the record of which database the Coordinator rows were written in. Earlier versions do not write this
-    /// record.
+    /// Deletes the record that identifies the original database of the Coordinator rows. Earlier Coordinator versions
+    /// do not write this record.
     /// </summary>
     private Task RemoveOriginAsync() => ExecuteAsync("DELETE FROM coordinator_orleans.peer_witness WHERE peer_id = 0");
 

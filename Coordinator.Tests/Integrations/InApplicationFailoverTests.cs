@@ -29,7 +29,7 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
     [Trait("Category", "Slow")]
-    public async Task After_lost_writes_no_token_repeats_and_nothing_is_granted_during_the_grace_period(InstanceConnections connections)
+    public async Task After_data_loss_locks_are_granted_only_after_the_grace_period_and_with_new_fencing_tokens(InstanceConnections connections)
     {
         using NotedLogs logs = new();
         IHost instance = await StartAsync(ConnectionString, logs, connections);
@@ -115,7 +115,8 @@ public sealed class InApplicationFailoverTests(PostgresServer server) : InApplic
         IHost other = await StartAsync(through, logs, connections);
         Assert.Null(await Of(other).Locks.TryAcquireAsync("orders/42"));
         await StopAsync(instance);
-        // The instance that takes over the Raft log from the stopped one must also conclude that no write was lost.
+        // The second instance takes over the Raft log from the stopped instance and must also conclude that no write
+        // was lost.
         await using LockHandle next = await Of(other).Locks.AcquireAsync("orders/42", WaitTimeout);
         Assert.False(logs.FirstAsync(Renewed).IsCompleted);
         await StopAsync(other);

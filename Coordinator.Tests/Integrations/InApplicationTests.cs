@@ -33,7 +33,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_startup_task_runs_regardless_of_registration_order_and_before_the_database_exists()
+    public async Task A_startup_task_runs_even_if_it_is_registered_before_Coordinator_and_the_database_does_not_exist_yet()
     {
         string fresh = $"fresh{Guid.NewGuid():N}";
         TaskCompletionSource migrated = new();
@@ -70,7 +70,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_reachability_probe_accepts_only_instances_with_a_listed_key_and_propagates_database_errors()
+    public async Task A_reachability_probe_accepts_only_instances_whose_TLS_key_is_listed_in_the_database()
     {
         await using InstanceKeys one = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
         await using InstanceKeys other = await InstanceKeys.OpenAsync(ConnectionString, null, TimeProvider.System, CancellationToken.None);
@@ -98,7 +98,7 @@ public sealed class InApplicationTests(PostgresServer server) : InApplicationTes
     }
 
     [Fact]
-    public async Task A_live_instance_that_is_unreachable_for_a_minute_is_reported_and_a_stopped_one_is_not()
+    public async Task A_running_instance_is_reported_after_it_has_been_unreachable_for_a_minute()
     {
         StoppedTime time = new();
         IPEndPoint lives = new(IPAddress.Loopback, 1), ended = new(IPAddress.Loopback, 2), reached = new(IPAddress.Loopback, 3);

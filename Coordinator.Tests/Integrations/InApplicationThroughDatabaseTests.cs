@@ -38,7 +38,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task When_the_primary_instance_fails_another_takes_over_and_locks_and_watches_continue()
+    public async Task Locks_and_watches_survive_a_failover_of_the_primary_instance()
     {
         PostgresProxy database = new(Server.SocketPath);
         string through = new NpgsqlConnectionStringBuilder(ConnectionString) { Host = "127.0.0.1", Port = database.Port }.ConnectionString;
@@ -110,7 +110,7 @@ public sealed class InApplicationThroughDatabaseTests(PostgresServer server) : I
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task An_instance_that_starts_later_with_Direct_switches_all_instances_back_to_direct_connections()
+    public async Task Starting_an_instance_in_Direct_mode_switches_all_instances_back_to_direct_connections()
     {
         IHost first = await StartAsync(null, InstanceConnections.ThroughDatabase), second = await StartAsync(null, InstanceConnections.ThroughDatabase);
         await using LockHandle held = await Of(second).Locks.AcquireAsync("orders", WaitTimeout);

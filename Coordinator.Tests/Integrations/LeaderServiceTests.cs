@@ -41,7 +41,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task After_a_failure_another_instance_leads_and_the_failed_instance_campaigns_again()
+    public async Task Another_instance_becomes_leader_when_a_leader_service_fails()
     {
         RecordedLog log = new();
         TaskCompletionSource fault = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -74,8 +74,8 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
         bool wasValid = true;
         WorkerScript second = new()
         {
-            // A background thread cancels the old leader's token and may be late, so wait for the cancellation.
-            // HostedClientTests checks the exact order on virtual time.
+            // A background thread cancels the old leader's token. That thread may be late, so wait for the
+            // cancellation. HostedClientTests uses virtual time to check the exact order of these events.
             Begun = _ => wasValid = led!.Leadership.IsHeld || !led.Stopping.WaitHandle.WaitOne(WaitTimeout),
         };
         TimeSpan ttl = TimeSpan.FromSeconds(2);
@@ -102,7 +102,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task The_configured_number_of_instances_lead()
+    public async Task The_configured_number_of_instances_become_leaders()
     {
         WorkerScript[] scripts = [new(), new(), new()];
         IHost[] hosts = await Task.WhenAll(scripts.Select(script => StartAsync("several", script, options: two => two.Leaders = 2)));
@@ -182,7 +182,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_leader_service_is_canceled_when_leadership_is_lost_even_if_its_LostToken_callback_blocks()
+    public async Task A_blocking_LostToken_callback_does_not_prevent_cancellation_of_the_leader_service()
     {
         using ManualResetEventSlim gate = new();
         // Register the blocking callback before the test can revoke the leadership. On an already canceled token,
@@ -316,7 +316,7 @@ public sealed class LeaderServiceTests(ServedGroup group) : IClassFixture<Served
     }
 
     [Fact]
-    public async Task A_wrapped_cancellation_or_LockLostException_during_a_stop_is_not_logged_as_a_failure()
+    public async Task Cancellation_and_lost_lock_exceptions_are_not_logged_as_failures_while_a_leader_service_stops()
     {
         RecordedLog log = new();
         Queue<Exception> forms = new([new InvalidOperationException("A library's own.", new OperationCanceledException()), new LockLostException("refused")]);

@@ -11,8 +11,8 @@ using Orleans.Runtime;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A silo or Orleans client of an application that is configured to store its clustering, reminders and grain directory
-/// in Coordinator.
+/// An application's silo or Orleans client. The application stores its cluster membership, reminders and grain
+/// directory in Coordinator.
 /// </summary>
 internal sealed class OrleansApplication : IAsyncDisposable
 {
@@ -95,7 +95,8 @@ internal sealed class OrleansApplication : IAsyncDisposable
 }
 
 /// <summary>
-/// A grain that reports its silo, uses the application's Coordinator client and registers a reminder.
+/// A test grain that reports which silo it runs on, calls the application's Coordinator client and registers a
+/// reminder.
 /// </summary>
 public interface IWhereaboutsGrain : IGrainWithStringKey
 {

@@ -56,7 +56,7 @@ public sealed class OrleansProviderOptionsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Conflicting_endpoints_of_the_application_client_and_a_provider_fail_startup(bool isFirst)
+    public async Task Startup_fails_if_the_application_and_a_provider_configure_different_endpoints(bool isFirst)
     {
         await using OrleansHost host = Build(silo =>
         {

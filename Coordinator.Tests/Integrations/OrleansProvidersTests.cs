@@ -4,13 +4,13 @@ using Orleans.Runtime;
 
 namespace Coordinator.Tests.Integrations;
 
-/// <summary>Tests real application silos that share nothing but a Coordinator cluster.</summary>
+/// <summary>Tests real application silos that use a Coordinator cluster as their only shared storage.</summary>
 public sealed class OrleansProvidersTests(ServedGroup group) : IClassFixture<ServedGroup>
 {
     private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
 
     [Fact]
-    public async Task Silos_and_clients_find_each_other_and_the_grains_of_a_dead_silo_move_to_another_silo()
+    public async Task The_grains_of_a_dead_silo_move_to_another_silo()
     {
         await using OrleansApplication first = await OrleansApplication.StartSiloAsync(group.Address, "shop");
         SiloAddress dead = first.Address;

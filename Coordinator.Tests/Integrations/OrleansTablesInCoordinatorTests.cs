@@ -50,7 +50,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task IAmAlive_changes_neither_version_nor_etag_and_stores_nothing_for_an_unknown_silo()
+    public async Task UpdateIAmAlive_does_not_change_the_table_version_or_etag()
     {
         IMembershipTable table = Table("shop", "green");
         MembershipEntry entry = Silo(1);
@@ -70,7 +70,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task Cleanup_removes_only_dead_silos_whose_last_IAmAlive_time_and_last_suspicion_are_old()
+    public async Task Cleanup_removes_only_silos_that_have_been_dead_since_the_cutoff_time()
     {
         IMembershipTable table = Table("shop", "red");
         SiloStatus[] all = Enum.GetValues<SiloStatus>();
@@ -160,7 +160,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task A_grain_registration_is_replaced_only_by_one_that_names_it_as_the_previous_address()
+    public async Task Replacing_a_grain_registration_requires_the_currently_registered_address()
     {
         IGrainDirectory directory = Directory("moves");
         GrainAddress first = Address("a/b", 1), second = Address("a/b", 2), third = Address("a/b", 1);
@@ -178,7 +178,7 @@ public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassF
     }
 
     [Fact]
-    public async Task Unregistering_a_dead_silo_removes_only_its_grains_and_can_run_concurrently()
+    public async Task Unregistering_a_dead_silo_removes_only_the_grains_of_that_silo()
     {
         IGrainDirectory directory = Directory("deaths");
         GrainAddress[] gone = [.. Enumerable.Range(0, 100).Select(i => Address($"{i}", 1))];

@@ -11,8 +11,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// A test fixture that runs a complete Raft group in this process on a real PostgreSQL and serves it on a loopback
-/// port. The tests of a class share the fixture, so each test must use its own keys and lock names.
+/// A test fixture that runs a complete Raft group in this process. The group stores its data in a real PostgreSQL
+/// database and accepts clients on a loopback port. The tests of a class share the fixture, so each test must use its
+/// own keys and lock names.
 /// </summary>
 public sealed class ServedGroup : IAsyncLifetime
 {
@@ -56,7 +57,10 @@ public sealed class ServedGroup : IAsyncLifetime
     internal Task<HttpTestSilo> ServeAsync(Action<HttpInterfaceOptions>? configure = null) =>
         HttpTestSilo.StartAsync([_silo![0].Gateway], configure, clusterId: _silo.ClusterId.ToString());
 
-    /// <summary>Creates a relay to the server that a test can disconnect.</summary>
+    /// <summary>
+    /// Creates a TCP relay that forwards connections to the server. A test can use the relay to interrupt those
+    /// connections.
+    /// </summary>
     internal LinkRelay Relay(bool isUp = true) => new(keepsWhatIsSaid: false) { Target = isUp ? Listener : null };
 
     internal System.Net.IPEndPoint Listener => new(System.Net.IPAddress.Loopback, _served!.Address.Port);

@@ -113,7 +113,7 @@ public sealed class SettingsFileTests
     [InlineData("set Folder=\"C:\\new\"", "C:\\new")]
     [InlineData("set Folder=reset; then set it", "reset; then set it")]
     [InlineData("export Folder=\"C:\\\\new\\n\"", "C:\\new\n")]
-    public void A_backslash_follows_the_escaping_rules_of_the_shell_that_the_script_is_written_for(string text, string value) =>
+    public void Backslashes_in_a_script_follow_the_escaping_rules_of_its_shell(string text, string value) =>
         Assert.Equal([new("Folder", value)], SettingsFile.Parse(Encoding.UTF8.GetBytes(text), "shop.env"));
 
     [Theory]
@@ -133,7 +133,7 @@ public sealed class SettingsFileTests
     [Theory]
     [InlineData(SettingsFormat.Json)]
     [InlineData(SettingsFormat.Env)]
-    public void Formatted_settings_load_with_the_same_values(SettingsFormat format)
+    public void Settings_written_to_a_file_load_back_with_the_same_values(SettingsFormat format)
     {
         // An environment variable cannot represent the name "b__c".
         string all = format == SettingsFormat.Json ? AppSettings : AppSettings.Replace("b__c", "b", StringComparison.Ordinal);
@@ -157,7 +157,7 @@ public sealed class SettingsFileTests
     [InlineData("$(touch x)")]
     [InlineData("a[`touch x`]")]
     [InlineData("a=b")]
-    public void A_name_that_a_shell_could_execute_cannot_be_written_as_an_environment_variable(string name)
+    public void Formatting_an_env_file_rejects_names_that_could_inject_shell_commands(string name)
     {
         Setting[] settings = [new(name, "1")];
         Assert.Contains("environment variable",

@@ -14,8 +14,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Integrations;
 
 /// <summary>
-/// Tests settings rollouts. The affected application instances validate a rollout first. It then goes to the instances
-/// with a given label (the canaries), and it is dropped if it makes them unhealthy.
+/// Tests settings rollouts. First, the affected application instances validate the new settings. The rollout then goes
+/// to the canaries, which are the instances with a given label. If a canary becomes unhealthy, the rollout is dropped.
 /// </summary>
 public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
 {
@@ -28,11 +28,11 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public Task A_rollout_rejected_by_one_instance_reaches_no_instance_and_reports_the_option_and_reason() => RejectAsync("few", 5);
+    public Task No_instance_receives_a_rollout_that_one_instance_rejects() => RejectAsync("few", 5);
 
     [Fact]
     [Trait("Category", "Long")]
-    public Task A_rollout_rejected_by_one_of_fifty_instances_reaches_no_instance() => RejectAsync("fifty", 50);
+    public Task None_of_fifty_instances_receives_a_rollout_that_one_instance_rejects() => RejectAsync("fifty", 50);
 
     private async Task RejectAsync(string prefix, int count)
     {
@@ -63,7 +63,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_rollout_reaches_only_labeled_instances_until_it_is_published_and_dropping_it_restores_old_values()
+    public async Task A_rollout_reaches_only_labeled_instances_until_it_is_published()
     {
         await Stored.PutAsync("first/Shop/Items", "5");
         await Stored.PutAsync("first/Shop/Name", "old");
@@ -78,8 +78,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         await using (ShopApplication later = await StartAsync("first", "eu, canary"))
         {
             Assert.Equal(6, later.Shop.Items);
-            // Wait until both canaries have adopted the rollout. If one stopped before that and the cluster missed its
-            // shutdown notice, the rollout would be dropped.
+            // Wait until both canaries have adopted the rollout. Otherwise, a canary could stop before adopting it. If
+            // the cluster then missed that canary's shutdown notice, the rollout would be dropped.
             await UntilAsync(async () => (await Stored.FindInstancesAsync("first")).Where(same => same.Releases.Count == 1).Sum(same => same.Count) == 2);
             await release.WaitUntilAdoptedAsync().WaitAsync(WaitTimeout);
         }
@@ -102,7 +102,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_that_learns_late_of_a_dropped_rollout_does_not_mix_it_with_the_next_rollout()
+    public async Task A_lagging_canary_does_not_mix_a_dropped_rollout_with_the_next_rollout()
     {
         ReleaseOptions atOnce = new() { WithoutCheck = true };
         TaskCompletionSource validating = new(TaskCreationOptions.RunContinuationsAsynchronously), mayGoOn = new();
@@ -134,7 +134,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_applies_a_rollout_only_together_with_all_earlier_changes()
+    public async Task A_canary_does_not_apply_a_rollout_ahead_of_earlier_settings_changes()
     {
         IConfigurationRoot settings = await ConfigureAsync("early", "canary");
         using var ending = (IDisposable)settings;
@@ -181,7 +181,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_rollout_that_makes_a_canary_unhealthy_is_dropped_automatically_without_touching_other_keys()
+    public async Task A_rollout_is_dropped_automatically_when_a_canary_becomes_unhealthy()
     {
         await Stored.PutAsync("ill/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("ill", "canary"), other = await StartAsync("ill");
@@ -201,12 +201,12 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_rollout_with_which_a_new_canary_cannot_start_is_dropped()
+    public async Task A_rollout_is_dropped_if_it_prevents_a_new_canary_from_starting()
     {
         await Stored.PutAsync("start/Shop/Items", "5");
         await using ShopApplication other = await StartAsync("start");
 
-        // The canary's options validation rejects the rollout, so it starts with the published settings.
+        // The canary's options validation rejects the rollout, so the canary starts with the published settings.
         SettingsRelease rejected = await Stored.ReleaseAsync("start/", [new("Shop:Items", "20")], first: "canary");
         CoordinatorException why;
         await using (ShopApplication careful = await StartAsync("start", "canary", max: 10))
@@ -225,7 +225,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_canary_never_applies_a_rollout_that_skipped_validation_and_cannot_be_bound_to_its_options()
+    public async Task A_canary_rejects_settings_that_fail_to_bind_even_if_the_rollout_skipped_validation()
     {
         await Stored.PutAsync("blind/Shop/Items", "5");
         await using ShopApplication canary = await StartAsync("blind", "canary");
@@ -261,7 +261,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_disposed_host_that_shared_the_configuration_no_longer_validates_rollouts()
+    public async Task A_disposed_host_no_longer_validates_rollouts()
     {
         await Stored.PutAsync("chained/Shop/Items", "5");
         IConfigurationRoot shared = await ConfigureAsync("chained");
@@ -398,7 +398,7 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    public async Task A_rollout_that_no_instance_can_validate_requires_WithoutCheck()
+    public async Task A_rollout_requires_the_WithoutCheck_option_if_no_instance_can_validate_it()
     {
         CoordinatorException rejected = await Assert.ThrowsAsync<CoordinatorException>(() => Stored.ReleaseAsync("nobody/", [new("a", "1")]));
         Assert.Equal(ErrorCodes.ReleaseNotChecked, rejected.Code);
@@ -415,8 +415,8 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
         .AddCoordinator(prefix, options => options.StartTimeout = WaitTimeout).Build());
 
     /// <summary>
-    /// Starts an application instance and waits until it has reported to the cluster. Otherwise, a rollout could be
-    /// validated without that instance.
+    /// Starts an application instance and waits until the instance has reported its status to the cluster. Without the
+    /// wait, rollout validation could skip the new instance.
     /// </summary>
     private async Task<ShopApplication> StartAsync(
         string prefix, string? labels = null, int max = 100, string? copy = null, string? address = null, int fatal = 0)

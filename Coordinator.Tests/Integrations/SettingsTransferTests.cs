@@ -125,8 +125,8 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     /// <summary>
-    /// The filters of a feature flag have no effect while the flag also has the plain value "true", so the import must
-    /// remove that value.
+    /// A feature flag's filters have no effect while the flag also has the plain value "true". The import must
+    /// therefore remove that value.
     /// </summary>
     [Theory]
     [InlineData("Management/Beta", "true", false)]
@@ -159,7 +159,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData(20)]
     [InlineData(150)]
-    public async Task One_of_two_concurrent_imports_wins_completely(int settings)
+    public async Task Two_concurrent_imports_never_leave_a_mix_of_their_values(int settings)
     {
         for (int i = 0; i < 10; i++)
         {
@@ -209,7 +209,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_rollback_restores_which_of_two_equivalent_keys_takes_precedence()
+    public async Task A_rollback_restores_the_precedence_of_two_keys_that_differ_only_in_case()
     {
         await Stored.PutAsync("back/currency", "CHF");
         long then = (await Stored.PutAsync("back/Currency", "EUR")).Revision;
@@ -223,7 +223,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task A_rollback_restores_whether_a_feature_was_off_or_had_filters()
+    public async Task A_rollback_restores_the_earlier_state_of_feature_flags_with_filters()
     {
         await Stored.PutAsync("features/Off/EnabledFor", """[{"Name":"AlwaysOn"}]""");
         await Stored.PutAsync("features/Off", "false");
@@ -239,7 +239,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     }
 
     [Fact]
-    public async Task An_import_can_exceed_the_transaction_limit()
+    public async Task An_import_succeeds_even_if_it_is_too_large_for_one_transaction()
     {
         Setting[] many = [.. Enumerable.Range(0, 300).Select(i => new Setting($"Item{i:000}", i == 0 ? new string('x', 1024 * 1024) : "1"))];
 
@@ -252,7 +252,7 @@ public sealed class SettingsTransferTests(ServedGroup group) : IClassFixture<Ser
     [Theory]
     [InlineData("odd/__x")]
     [InlineData("odd/:x")]
-    public async Task An_export_fails_and_names_a_key_that_is_not_a_valid_setting_name(string key)
+    public async Task An_export_fails_if_a_key_is_not_a_valid_setting_name(string key)
     {
         await Stored.PutAsync("odd/a", "1");
         await Stored.PutAsync(key, "1");

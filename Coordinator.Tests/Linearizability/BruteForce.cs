@@ -15,10 +15,10 @@ internal static class BruteForce
         Extends(model, model.Initial, operations);
 
     /// <summary>
-    /// Returns whether <paramref name="order"/> is a valid linearization. It must satisfy the model, respect real time
-    /// and omit only operations with unknown outcomes.
+    /// Returns whether <paramref name="order"/> is a valid linearization. A valid linearization satisfies the model and
+    /// respects the real-time order of the operations. It can omit only operations with unknown outcomes.
     /// </summary>
-    public static bool IsDurabilityMarker<TInput, TOutput, TState>(
+    public static bool IsLinearization<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, IReadOnlyList<Operation<TInput, TOutput>> operations,
         IReadOnlyList<int> order)
         where TInput : class

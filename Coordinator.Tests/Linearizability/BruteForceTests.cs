@@ -116,7 +116,7 @@ public sealed class BruteForceTests(ITestOutputHelper output)
                 continue;
             linearizable++;
             Assert.All(result.Partitions.Take(1), p => Assert.True(
-                BruteForce.IsDurabilityMarker(model, operations, p.Order.Select(o => o.Id).ToList()), $"seed {seed}"));
+                BruteForce.IsLinearization(model, operations, p.Order.Select(o => o.Id).ToList()), $"seed {seed}"));
         }
         output.WriteLine($"Seeds 0 to {Histories - 1}: {linearizable} linearizable, {Histories - linearizable} not.");
         Assert.InRange(linearizable, MinEachVerdict, Histories - MinEachVerdict);

@@ -82,7 +82,7 @@ public sealed class ConfigModelTests
     [InlineData(true, 2, true)]
     [InlineData(false, 2, false)]
     [InlineData(true, 1, false)]
-    public void A_transaction_must_take_the_branch_that_its_compare_selects_and_create_a_new_revision(
+    public void A_transaction_is_linearizable_only_with_the_correct_branch_and_a_new_revision(
         bool isThen, long revision, bool isLinearizable)
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
@@ -102,7 +102,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void Seeing_the_effect_of_the_branch_that_a_transaction_did_not_take_is_a_violation()
+    public void Seeing_an_effect_of_a_skipped_transaction_branch_is_a_violation()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         Run(PutOrDelete("b", "c"), new ConfigOutput.Transacted(false, 2, new ConfigOutput.Deleted(2)));
@@ -111,7 +111,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_read_reveals_the_outcome_of_a_transaction_without_a_response()
+    public void A_later_read_reveals_the_outcome_of_a_transaction_that_got_no_response()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, PutOrDelete("a", "b")));
@@ -132,7 +132,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_with_an_unknown_outcome_can_consume_a_version_and_a_later_read_reveals_its_revision()
+    public void A_put_with_an_unknown_outcome_can_increment_the_key_version()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 5));
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
@@ -161,7 +161,7 @@ public sealed class ConfigModelTests
     [Theory]
     [InlineData(4, 5, true)]
     [InlineData(4, 4, false)]
-    public void A_satisfied_revision_condition_reveals_the_revision_of_a_put_with_an_unknown_outcome(long reported, long next, bool legal)
+    public void A_successful_conditional_put_reveals_the_revision_of_an_earlier_unacknowledged_put(long reported, long next, bool legal)
     {
         recorder.GiveUp(recorder.Invoke(1, Put("b")));
         Run(PutIf(new ConfigExpectation.RevisionIs(reported), "c"), new ConfigOutput.Stored(2, next));
@@ -169,7 +169,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void Reading_a_unique_value_identifies_the_put_that_wrote_it_and_keeps_the_search_short()
+    public void The_checker_needs_few_steps_when_a_read_value_matches_only_one_put()
     {
         Run(Put("a"), new ConfigOutput.Stored(1, 1));
         for (int i = 0; i < 40; i++)
@@ -182,7 +182,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_put_that_a_read_observed_took_effect_before_the_read_returned()
+    public void A_put_observed_by_a_read_must_take_effect_before_the_read_returns()
     {
         recorder.GiveUp(recorder.Invoke(1, Put("a")));
         Run(Get, new ConfigOutput.Found("a", 1, 1));
@@ -192,7 +192,7 @@ public sealed class ConfigModelTests
     }
 
     [Fact]
-    public void A_value_equal_to_the_placeholder_for_unread_values_is_treated_as_a_real_value()
+    public void A_real_value_is_not_mistaken_for_the_placeholder_for_unread_values()
     {
         Run(Put("…"), new ConfigOutput.Stored(1, 1));
         Run(Get, new ConfigOutput.Found("…", 1, 1));

@@ -5,8 +5,8 @@ namespace Coordinator.Tests.Linearizability;
 internal static class HistoryAssert
 {
     /// <summary>
-    /// Asserts that the history is proven linearizable. Otherwise, writes it to a file for <c>Coordinator.Simulation
-    /// --check</c> and fails.
+    /// Asserts that the history is proven linearizable. If the assertion fails, the history is written to a file that
+    /// you can pass to <c>Coordinator.Simulation --check</c>.
     /// </summary>
     public static CheckResult IsLinearizable<TInput, TOutput, TState>(
         Model<TInput, TOutput, TState> model, OperationRecorder<TInput, TOutput> recorder)

@@ -55,7 +55,7 @@ public sealed class HistoryFileTests
     }
 
     [Fact]
-    public void A_history_file_names_its_model_so_that_it_can_be_checked_without_specifying_one()
+    public void Checking_a_history_file_uses_the_model_named_in_its_header()
     {
         const string Text = LockHeader + "\n" + """
             {"id":0,"atUs":10,"client":1,"invoke":{"op":"acquire","name":"l","session":1}}

@@ -34,7 +34,7 @@ public sealed class LinearizabilityCheckerTests
     [InlineData(null, 1, true)]
     [InlineData(1, 1, true)]
     [InlineData(1, null, false)]
-    public void Reads_during_a_write_can_see_it_but_cannot_revert_to_the_old_value(int? first, int? second, bool legal)
+    public void Reads_during_a_write_cannot_see_the_old_value_after_seeing_the_new_value(int? first, int? second, bool legal)
     {
         int write = recorder.Invoke(1, new RegisterInput.Write(1));
         Read(first);
@@ -44,7 +44,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Only_one_of_two_swaps_of_the_same_value_can_succeed()
+    public void Two_compare_and_set_operations_that_expect_the_same_value_cannot_both_succeed()
     {
         Write(1);
         int first = recorder.Invoke(1, new RegisterInput.CompareAndSet(1, 2));
@@ -84,7 +84,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Two_equal_writes_of_unknown_outcome_may_take_effect_twice()
+    public void Two_identical_writes_of_unknown_outcome_may_both_take_effect()
     {
         recorder.GiveUp(recorder.Invoke(1, new RegisterInput.Write(7)));
         recorder.GiveUp(recorder.Invoke(2, new RegisterInput.Write(7)));
@@ -152,7 +152,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_violation_report_shows_the_longest_linearizable_prefix_with_one_line_per_operation()
+    public void A_violation_report_shows_the_longest_linearizable_prefix()
     {
         Write(1);
         Write(2);

@@ -62,7 +62,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_session_that_may_have_ended_allows_the_next_grant()
+    public void A_lock_can_be_granted_again_if_the_session_of_its_holder_may_have_ended()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.Invoke(1, new LockInput.EndSession(1));
@@ -72,7 +72,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void The_end_of_an_unrelated_session_does_not_allow_a_second_grant()
+    public void Ending_an_unrelated_session_does_not_free_a_held_lock()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         Run(new LockInput.EndSession(3), new LockOutput.Ended());
@@ -105,7 +105,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_token_that_leaves_no_room_for_an_earlier_unacknowledged_grant_is_a_violation()
+    public void Reusing_the_fencing_token_of_an_unacknowledged_lock_grant_is_a_violation()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         recorder.GiveUp(recorder.Invoke(2, Acquire(2)));
@@ -117,7 +117,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void A_grant_to_a_session_that_has_ended_is_a_violation()
+    public void Granting_a_lock_to_an_ended_session_is_a_violation()
     {
         int acquire = recorder.Invoke(1, Acquire(1));
         Run(new LockInput.EndSession(1), new LockOutput.Ended());
@@ -128,7 +128,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void An_unobserved_grant_followed_by_an_unobserved_session_end_can_occur_only_once()
+    public void One_unacknowledged_acquire_request_cannot_account_for_a_lock_being_held_twice()
     {
         recorder.GiveUp(recorder.Invoke(1, Acquire(1)));
         Run(Acquire(2), new LockOutput.NotAcquired());
@@ -140,7 +140,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void Withdrawing_an_acquire_request_releases_the_lock_that_it_was_granted()
+    public void Withdrawing_a_granted_acquire_request_releases_the_lock()
     {
         Run(new LockInput.Acquire("l", 1, Request: 3), new LockOutput.Granted(4));
         Run(new LockInput.Withdraw("l", 1, Request: 3), new LockOutput.Released(4));
@@ -149,7 +149,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void Withdrawing_a_different_request_of_the_same_session_does_not_allow_a_second_grant()
+    public void Withdrawing_a_different_request_of_the_same_session_does_not_free_the_lock()
     {
         recorder.GiveUp(recorder.Invoke(1, new LockInput.Withdraw("l", 1, Request: 3)));
         Run(new LockInput.Acquire("l", 1, Request: 4), new LockOutput.Granted(4));
@@ -158,7 +158,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void AlreadyHeld_is_valid_during_a_release_but_not_after_it()
+    public void An_AlreadyHeld_result_is_valid_only_until_the_release_completes()
     {
         Run(Acquire(1), new LockOutput.Granted(4));
         int release = recorder.Invoke(1, Release(1, 0));
@@ -170,7 +170,7 @@ public sealed class LockModelTests
     }
 
     [Fact]
-    public void Observing_a_holder_identifies_its_unacknowledged_acquire_request_and_keeps_the_search_short()
+    public void The_checker_needs_few_steps_when_an_observed_holder_matches_only_one_acquire_request()
     {
         int[] unheard = [.. Enumerable.Range(10, 40).Select(session => recorder.Invoke(0, Acquire(session)))];
         Run(Look, new LockOutput.Holder(30, 7));

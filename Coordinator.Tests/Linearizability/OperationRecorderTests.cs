@@ -5,7 +5,7 @@ namespace Coordinator.Tests.Linearizability;
 public sealed class OperationRecorderTests
 {
     [Fact]
-    public async Task Threads_that_share_a_real_lock_leave_a_linearizable_history()
+    public async Task Threads_that_share_a_real_lock_produce_a_linearizable_history()
     {
         const int Clients = 4;
         const int Rounds = 200;

@@ -5,8 +5,8 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// Tests the linearizability checker against the published histories of the Porcupine checker, whose verdicts are
-/// known.
+/// Tests the linearizability checker against the histories that the Porcupine project publishes. The correct verdict
+/// for each history is known.
 /// </summary>
 public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 {
@@ -24,7 +24,7 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
 
     [ConformanceTheory(Folder)]
     [MemberData(nameof(Verdicts))]
-    public void A_public_history_gets_its_known_verdict(string history, string verdict)
+    public void The_checker_returns_the_expected_verdict_for_a_Porcupine_history(string history, string verdict)
     {
         CheckResult result = Check(history);
         output.WriteLine(result.ToString());
@@ -32,7 +32,7 @@ public sealed class PorcupineConformanceTests(ITestOutputHelper output)
     }
 
     [ConformanceFact(Folder)]
-    public void Every_public_history_is_present_and_its_verdict_is_reproduced()
+    public void The_checker_reproduces_the_verdicts_of_the_complete_set_of_Porcupine_histories()
     {
         List<string[]> verdicts = VerdictLines();
         string[] files = Directory.GetFiles(ConformanceFolder.Of(Folder), "*.*", SearchOption.AllDirectories)

@@ -3,8 +3,9 @@ using Coordinator.Simulation.Linearizability;
 namespace Coordinator.Tests.Linearizability;
 
 /// <summary>
-/// Generates small concurrent histories from a seed. Each operation takes effect on a reference implementation at a
-/// random moment while it runs. Some results are then dropped and some are falsified, so that both verdicts occur.
+/// Generates small concurrent histories from a seed. Each operation is applied to a reference implementation at a
+/// random moment between the operation's start and end. Some results are then dropped or falsified, so that the
+/// histories include both linearizable and non-linearizable cases.
 /// </summary>
 internal static class RandomHistory
 {

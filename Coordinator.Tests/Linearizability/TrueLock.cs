@@ -26,8 +26,8 @@ internal sealed class TrueLock(Random random)
     {
         switch (input)
         {
-            // For a session that has ended, the real service returns an error code that the model does not have. Record
-            // NotAcquired instead, as if another session held the lock.
+            // The real service returns an error code for a session that has ended, but the model does not have that
+            // code. Record NotAcquired instead, as if another session held the lock.
             case LockInput.Acquire acquire when ended.Contains(acquire.Session):
                 return new LockOutput.NotAcquired();
             case LockInput.Acquire acquire when holder is null:

@@ -69,7 +69,7 @@ public sealed class EnvelopeCodecTests
     [Theory]
     [MemberData(nameof(Types))]
     [Trait("Category", "Slow")]
-    public void A_corrupted_envelope_is_rejected_with_a_reason_or_decodes_as_another_valid_envelope(MessageType type)
+    public void A_corrupted_envelope_is_either_rejected_or_decoded_as_a_valid_envelope(MessageType type)
     {
         Random random = new((int)type);
         int rejected = 0;
@@ -94,7 +94,7 @@ public sealed class EnvelopeCodecTests
     }
 
     [Fact]
-    public void Values_that_no_peer_sends_are_rejected_with_the_reason()
+    public void An_envelope_with_an_invalid_field_value_is_rejected_with_a_reason()
     {
         AssertRejected(Changed(wire => wire.Message.Type = 24), "message type 24");
         AssertRejected(Changed(wire => wire.Message.Type = 256 + (int)MessageType.App), "message type");

@@ -32,7 +32,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_forwarded_watch_streams_responses_until_its_caller_stops_and_the_other_silo_is_then_notified()
+    public async Task A_forwarded_watch_streams_responses_until_the_caller_stops_reading()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource left = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -60,7 +60,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_lost_link_makes_the_outcome_unknown_and_cancels_the_remote_work()
+    public async Task Losing_the_link_cancels_a_forwarded_request_and_reports_OutcomeUnknown()
     {
         await using LinkedCluster cluster = new("a", "b");
         TaskCompletionSource began = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -84,7 +84,7 @@ public sealed class ForwardingTests
     }
 
     [Fact]
-    public async Task A_missing_link_gives_NoQuorum_and_an_exception_in_the_other_silo_gives_OutcomeUnknown()
+    public async Task A_failed_forwarded_request_reports_NoQuorum_or_OutcomeUnknown_depending_on_the_cause()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo a = await cluster.StartAsync("a");

@@ -14,7 +14,7 @@ public sealed class LinkHandshakeTests
     private const string Secret = "a secret of the tests' own";
 
     [Fact]
-    public async Task A_silo_with_the_wrong_secret_is_rejected_with_WrongSecret_and_other_links_are_unaffected()
+    public async Task A_silo_with_the_wrong_secret_is_rejected_without_affecting_other_links()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo a = await cluster.StartAsync("a"), c = await cluster.StartAsync("c");
@@ -75,7 +75,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_valid_proof_is_accepted_and_the_listener_also_authenticates_itself()
+    public async Task A_handshake_with_the_correct_secret_authenticates_both_silos()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo b = await cluster.StartAsync("b");
@@ -154,7 +154,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task Silos_that_reloaded_a_new_secret_accept_a_silo_that_starts_with_it()
+    public async Task A_silo_that_starts_with_a_new_secret_is_accepted_after_the_other_silos_reload_that_secret()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         byte[] next = Encoding.UTF8.GetBytes("another secret of the tests");
@@ -191,7 +191,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_listener_that_sends_back_the_proof_of_the_connecting_silo_is_not_trusted()
+    public async Task A_connecting_silo_does_not_trust_a_listener_that_echoes_its_authentication_proof()
     {
         await using LinkedCluster cluster = new("a", "b");
         int reflected = 0;
@@ -221,7 +221,7 @@ public sealed class LinkHandshakeTests
     }
 
     [Fact]
-    public async Task A_silo_rejects_its_own_hello_frame_when_it_is_sent_back_to_it()
+    public async Task A_silo_rejects_an_echo_of_its_own_hello_frame()
     {
         // The fake listener receives the hello frame of silo a and forwards it to the listener of silo a itself.
         await using LinkedCluster cluster = new("a", "b");

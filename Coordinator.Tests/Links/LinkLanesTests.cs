@@ -97,7 +97,7 @@ public sealed class LinkLanesTests
     }
 
     [Fact]
-    public void A_snapshot_in_transit_is_not_resent_unless_the_term_is_later()
+    public void A_snapshot_in_transit_is_replaced_only_by_a_snapshot_from_a_later_term()
     {
         Envelope first = EnvelopeSource.Snapshot(1, new byte[1 << 20]);
         Envelope again = EnvelopeSource.Snapshot(1, new byte[1 << 20]);

@@ -5,8 +5,9 @@ using System.Net.Sockets;
 namespace Coordinator.Tests.Links;
 
 /// <summary>
-/// A TCP relay that simulates the network between a connecting silo (the dialer) and another silo's listener. It can
-/// stall in one or both directions, close connections, corrupt bytes and record what the dialer sent.
+/// A TCP relay that simulates the network between a connecting silo (the dialer) and another silo's listener. The relay
+/// can stall traffic in one or both directions, close connections, corrupt bytes and record the bytes that the dialer
+/// sent.
 /// </summary>
 internal sealed class LinkRelay : IAsyncDisposable
 {
@@ -106,8 +107,8 @@ internal sealed class LinkRelay : IAsyncDisposable
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     await listener.ConnectAsync(target);
                     _open[dialer] = listener;
-                    // If the test changed the target while this connection was opening, its call to Cut may have missed
-                    // the connection. Close the connection here.
+                    // The test may have changed the target and called Cut while this connection was still opening. Cut
+                    // would then have missed this connection, so close it here.
                     if (!target.Equals(Target))
                         throw new SocketException((int)SocketError.ConnectionRefused);
                     Interlocked.Increment(ref _calls);

@@ -77,8 +77,8 @@ internal sealed class LinkedCluster : IAsyncDisposable
     public static Task UntilLinkedAsync(params LinkedSilo[] silos) => UntilAsync(() => silos.All(silo =>
         silos.Where(other => other != silo).All(other => silo.IsUp(other.Id))));
 
-    /// <summary>Waits until a condition holds.</summary>
-    /// <param name="what">Describes the condition. It is called only after a timeout.</param>
+    /// <summary>Waits until a condition is true.</summary>
+    /// <param name="what">A function that describes the condition. The function is called only after a timeout.</param>
     public static async Task UntilAsync(Func<bool> holds, Func<string>? what = null)
     {
         long since = Environment.TickCount64;

@@ -64,7 +64,8 @@ internal sealed class LinkedSilo : IAsyncDisposable
     public bool Logged(string text) => Log.Any(line => line.Contains(text, StringComparison.Ordinal));
 
     /// <summary>
-    /// Waits until the log contains the text. A handler can be called before the corresponding entry is logged.
+    /// Waits until the log contains the text. The wait is needed because an event handler can run before the event is
+    /// logged.
     /// </summary>
     public Task LoggedAsync(string text) => LinkedCluster.UntilAsync(() => Logged(text), () => $"\"{text}\" in {string.Join('\n', Log)}");
 

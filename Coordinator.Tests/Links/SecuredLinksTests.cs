@@ -15,7 +15,7 @@ public sealed class SecuredLinksTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task TLS_and_plaintext_silos_link_while_both_are_accepted()
+    public async Task TLS_and_plaintext_silos_can_connect_while_plaintext_is_still_allowed()
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b", "c");
@@ -34,7 +34,7 @@ public sealed class SecuredLinksTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_that_connects_in_plaintext_or_does_not_trust_the_certificate_gets_no_link()
+    public async Task A_link_fails_if_the_connecting_silo_uses_plaintext_or_does_not_trust_the_certificate()
     {
         ServerCertificate certificate = await MakeAsync();
         await using LinkedCluster cluster = new("a", "b");
@@ -49,7 +49,7 @@ public sealed class SecuredLinksTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n")]
-    public async Task Silos_with_an_unreadable_authority_file_link_once_the_file_is_fixed(string broken)
+    public async Task Silos_connect_after_an_unreadable_certificate_authority_file_is_fixed(string broken)
     {
         ServerCertificate certificate = await MakeAsync();
         string authority = File.ReadAllText(Authority);

@@ -7,7 +7,7 @@ namespace Coordinator.Tests.Links;
 public sealed class SiloFactsUpdatesTests
 {
     [Fact]
-    public void The_status_of_a_thousand_groups_is_sent_in_small_frames_and_only_the_last_frame_sets_AllRun()
+    public void The_status_of_a_thousand_groups_is_split_into_small_frames()
     {
         SiloFacts facts = Facts(Enumerable.Range(0, 1000).Select(group => Fact(group, 1)));
         IReadOnlyList<SiloFacts> pieces = new SiloFactsUpdates().Next(facts);

@@ -68,8 +68,8 @@ public sealed class SiloLinksTests
                 (arrived, beatsBefore) = (envelope, beats);
             else
                 silos[1].Links.Send("a", EnvelopeSource.Small(1, ++beats, MessageType.HeartbeatResp));
-            // For the first heartbeats, stop reading the snapshot until the sender has queued its next heartbeat. The
-            // test then does not depend on how fast the responses travel.
+            // After each of the first few heartbeats, pause reading the snapshot until the sender has queued its next
+            // heartbeat. This makes the test independent of network latency.
             if (arrived is null && beats < 3)
                 SpinWait.SpinUntil(() => Volatile.Read(ref responded) >= beats, TimeSpan.FromMinutes(1));
         };
@@ -84,14 +84,14 @@ public sealed class SiloLinksTests
 
         await LinkedCluster.UntilAsync(() => Volatile.Read(ref arrived) is not null);
         Assert.Equal(data, arrived!.Message.Snapshot!.Data.ToArray());
-        // At least three heartbeat round trips completed before the snapshot arrived, so the heartbeats did not wait
-        // behind it.
+        // At least three heartbeat round trips completed before the snapshot arrived, so the snapshot did not block the
+        // heartbeats.
         Assert.InRange(beatsBefore, 3, int.MaxValue);
         Assert.Empty(silos[0].SnapshotsFailed);
     }
 
     [Fact]
-    public async Task A_full_queue_drops_and_reports_messages_and_never_blocks_a_peer()
+    public async Task A_full_queue_drops_messages_instead_of_blocking_the_sender()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with
@@ -131,7 +131,7 @@ public sealed class SiloLinksTests
     [Theory]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Without_a_link_messages_are_dropped_and_reported_and_a_snapshot_fails(string other)
+    public async Task Messages_to_a_silo_without_a_link_are_reported_as_dropped(string other)
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo silo = await cluster.StartAsync("a");
@@ -194,7 +194,7 @@ public sealed class SiloLinksTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_silent_connection_is_declared_dead_on_both_sides_and_other_links_keep_working()
+    public async Task Both_silos_declare_an_unresponsive_connection_dead()
     {
         await using LinkedCluster cluster = new("a", "b", "c");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromSeconds(2) });
@@ -214,7 +214,7 @@ public sealed class SiloLinksTests
     }
 
     [Fact]
-    public async Task A_stopping_silo_delivers_its_queued_messages_and_its_link_is_lost_immediately()
+    public async Task A_stopping_silo_delivers_its_queued_messages_before_closing_the_link()
     {
         await using LinkedCluster cluster = new("a", "b");
         LinkedSilo[] silos = await cluster.StartAllAsync(options => options with { DeadAfter = TimeSpan.FromMinutes(5) });

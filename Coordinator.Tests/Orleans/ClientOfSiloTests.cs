@@ -16,7 +16,7 @@ public sealed class ClientOfSiloTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_client_that_the_application_registers_replaces_the_client_of_the_silo_in_any_registration_order(bool isSiloFirst)
+    public void A_client_registered_by_the_application_replaces_the_silos_default_client(bool isSiloFirst)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         if (isSiloFirst)

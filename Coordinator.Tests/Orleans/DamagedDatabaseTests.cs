@@ -19,7 +19,7 @@ public sealed class DamagedDatabaseTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_starts_whichever_table_of_one_database_is_damaged()
+    public async Task A_silo_starts_even_if_any_single_table_is_damaged()
     {
         const string Location = "north";
         OrleansGroupOptions options = await CreateClusterAsync();

@@ -38,7 +38,7 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_second_activation_of_the_leader_stops_the_first_from_serving_writes_and_reads(bool allLook)
+    public async Task A_second_activation_of_the_leader_stops_the_first_activation_from_serving_requests(bool allLook)
     {
         await UntilAsync(
             () => Task.FromResult(Running.All(silo => silo.Group.Peers.Count == 1 && silo.Group.AllRun)), "each silo has a peer");
@@ -63,8 +63,9 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
             {
                 if (first.Group.Tombstones.LeftOf(key) > TimeSpan.Zero)
                     return Task.FromResult(true);
-                // Transfer leadership back if the peer on the third silo has become leader. A follower contacts only
-                // its leader, so the second silo would otherwise never look up and activate the duplicated peer.
+                // If the peer on the third silo has become leader, transfer leadership back to the original leader. A
+                // follower contacts only its leader. Without the transfer, the second silo would never look up the
+                // original leader and create the duplicate activation.
                 if (!allLook)
                     third.Group.Gateway.Leader()?.Post(replica => replica.TransferLeadership(leader));
                 return Task.FromResult(false);
@@ -140,8 +141,8 @@ public sealed class DuplicateActivationTests(PostgresServer server) : SiloScenar
     }
 
     /// <summary>
-    /// Points the peer's directory entry at another silo. The activation in the entry does not exist there, so that
-    /// silo creates one.
+    /// Points the peer's grain directory entry at another silo. The entry names an activation that does not exist on
+    /// that silo, so the silo creates a new activation.
     /// </summary>
     private async Task RedirectAsync(PeerId peer, TestSilo to)
     {

@@ -78,7 +78,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
     }
 
     [Fact]
-    public async Task Markers_of_earlier_storage_and_of_other_groups_are_independent()
+    public async Task Markers_are_stored_separately_for_each_storage_id_and_group()
     {
         await using DurabilityMarkerTable table = await OpenTableAsync();
         var former = Guid.NewGuid();
@@ -159,7 +159,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
     }
 
     [Fact]
-    public async Task A_marker_stored_on_the_same_server_as_the_peers_data_is_not_accepted_as_proof_of_durability()
+    public async Task A_marker_on_the_same_server_as_the_peer_data_does_not_prove_durability()
     {
         await using DurabilityMarkerTable table = await OpenTableAsync();
         IDurabilityMarker row = table.Of(Key(1), StorageId);

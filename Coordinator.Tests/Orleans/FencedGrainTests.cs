@@ -30,7 +30,7 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     }
 
     [Fact]
-    public async Task A_grain_that_loses_its_lock_deactivates_and_the_next_activation_has_a_higher_token()
+    public async Task A_grain_that_loses_its_lock_is_reactivated_with_a_higher_token()
     {
         await ReadyAsync();
         (long first, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);
@@ -71,11 +71,11 @@ public sealed class FencedGrainTests(PostgresServer server) : SiloScenario(serve
     }
 
     /// <summary>
-    /// The stored token can be higher than the current one if the lock previously belonged to another group, or if the
-    /// state was written under a cluster with higher tokens.
+    /// The stored fencing token can be higher than the activation's token. This happens if the lock previously belonged
+    /// to another group, or if the state was written under a different cluster that issued higher tokens.
     /// </summary>
     [Fact]
-    public async Task An_activation_that_holds_its_lock_can_overwrite_state_with_a_higher_token()
+    public async Task The_current_lock_holder_can_overwrite_state_even_if_the_stored_token_is_higher()
     {
         await ReadyAsync();
         (long token, _) = await Account.DepositAsync(5).WaitAsync(WaitTimeout);

@@ -37,7 +37,7 @@ public sealed class OneClusterTests(PostgresServer server) : SiloScenario(server
     }
 
     [Fact]
-    public async Task Only_the_first_of_several_starting_silos_bootstraps_the_cluster_unless_it_times_out()
+    public async Task A_silo_waits_a_limited_time_for_an_earlier_silo_to_bootstrap_the_cluster()
     {
         OneCluster one = NewStart();
         _others = [Other with { IsBefore = true }];

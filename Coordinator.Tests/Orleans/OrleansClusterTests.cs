@@ -28,8 +28,8 @@ public sealed class OrleansClusterTests(OrleansCluster cluster, ITestOutputHelpe
     });
 
     /// <summary>
-    /// Orleans needs several votes to declare a silo dead. A single remaining silo can do so only because silos without
-    /// a recent heartbeat are not counted as voters.
+    /// Orleans normally needs votes from several silos to declare a silo dead. Here, one vote is enough because silos
+    /// without a recent heartbeat are not counted as voters.
     /// </summary>
     [Fact]
     public async Task The_only_responsive_silo_of_three_takes_over_all_peers_and_serves_requests()
@@ -108,8 +108,8 @@ public class OrleansCluster : IAsyncLifetime
     internal virtual int Groups => 1;
 
     /// <summary>
-    /// The number of silos that were restarted because they were declared dead although no test had paused or killed
-    /// them.
+    /// The number of silos that were restarted after being unexpectedly declared dead, that is, without a test pausing
+    /// or killing them.
     /// </summary>
     internal int Revived { get; private set; }
 
@@ -250,8 +250,8 @@ public class OrleansCluster : IAsyncLifetime
     }
 
     /// <summary>
-    /// Opens a database connection, retrying until PostgreSQL has a free slot. PostgreSQL allows 50 connections here
-    /// and does not immediately close those of a killed silo.
+    /// Opens a database connection, retrying until PostgreSQL has a free connection slot. The test server allows 50
+    /// connections and does not immediately close the connections of a killed silo.
     /// </summary>
     internal async Task<NpgsqlConnection> ConnectAsync()
     {

@@ -20,7 +20,7 @@ public sealed class OrleansDatabaseFaultTests(PostgresServer server) : SharedDat
     private protected override IReadOnlyList<PeerLoop> Peers => _silo!.Group.Peers;
 
     [Fact]
-    public async Task A_rolled_back_database_of_the_embedded_host_is_detected_when_the_Orleans_host_first_uses_it()
+    public async Task The_Orleans_host_detects_a_rollback_of_a_database_that_the_embedded_host_created()
     {
         await StopAsync();
         await EmptyAsync();

@@ -89,8 +89,8 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
             await RespondAsync(() => Running[0].Grains.GetCoordinator().Configuration.PutAsync("still", "served"));
             found = (long)(await look.ExecuteScalarAsync())!;
         }
-        // The tombstone blocks the peer's reactivation only for a limited time. Retry if it has already expired, as it
-        // can on a busy machine, because the peer is then correctly reactivated.
+        // The tombstone blocks the peer's reactivation only for a limited time. On a busy machine, the tombstone may
+        // already have expired, and the peer is then allowed to reactivate. Retry in that case.
         while (tombstones.LeftOf(fenced) <= TimeSpan.Zero);
         Assert.Equal(taken, found);
         await AllRunAsync(Running[0]);
@@ -102,7 +102,7 @@ public sealed class OrleansGroupTests(PostgresServer server) : SiloScenario(serv
     /// connection string therefore reports the status of a different Coordinator cluster.
     /// </summary>
     [Fact]
-    public async Task A_status_report_from_a_silo_of_another_cluster_does_not_remove_a_local_peer_from_its_group()
+    public async Task A_status_report_from_another_cluster_does_not_remove_a_local_peer()
     {
         await ReadyAsync();
         var leader = new GroupFact { PeerId = 4, LeaderPeerId = 4, State = "leader", Place = "peer 4", NextPeerId = 5, DeparturesKnown = true };

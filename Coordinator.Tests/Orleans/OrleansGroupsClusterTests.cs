@@ -16,8 +16,8 @@ namespace Coordinator.Tests.Orleans;
 public sealed class OrleansGroupsClusterTests(OrleansGroupsCluster cluster, ITestOutputHelper output)
     : IClassFixture<OrleansGroupsCluster>
 {
-    // How long the peer table must go unread for the groups to count as idle. PostgreSQL updates its read statistics
-    // with a delay of one second.
+    // The groups count as idle when the peer table has not been read for this long. PostgreSQL updates its read
+    // statistics with a delay of one second.
     private static readonly TimeSpan Unread = TimeSpan.FromSeconds(3);
 
     [Theory]

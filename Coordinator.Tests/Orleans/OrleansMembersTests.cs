@@ -95,7 +95,7 @@ public sealed class OrleansMembersTests(PostgresServer server) : SiloScenario(se
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_that_starts_while_a_database_is_unavailable_serves_and_uses_it_once_it_returns()
+    public async Task A_silo_starts_without_an_unavailable_database_and_uses_the_database_when_it_returns()
     {
         OrleansGroupOptions options = await ApartAsync("east", "north", "west");
         TestSilo first = await StartAsync(options);

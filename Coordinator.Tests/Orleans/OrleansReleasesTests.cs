@@ -59,7 +59,7 @@ public sealed class OrleansReleasesTests(PostgresServer server) : SiloScenario(s
 
     /// <summary>
     /// Connects an application instance and a client to each silo. The first two instances are canaries. Each instance
-    /// has a different item limit, so that its rejection is distinct.
+    /// has a different item limit, so that the instances' rejections can be distinguished.
     /// </summary>
     private async Task ConnectToEachSiloAsync(Stack<IAsyncDisposable> ends)
     {

@@ -31,7 +31,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
     [InlineData(true, "the durability marker records")]
     [InlineData(false, "has seen write")]
     [Trait("Category", "Slow")]
-    public async Task A_rolled_back_peer_is_detected_by_its_durability_marker_or_other_peers_and_stays_quarantined(bool hasRow, string saying)
+    public async Task A_peer_whose_database_was_rolled_back_stays_quarantined(bool hasRow, string saying)
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
@@ -59,7 +59,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Deliberately_restored_peers_run_with_TrustStorage_and_no_longer_need_it_afterward()
+    public async Task Deliberately_restored_peers_need_TrustStorage_only_for_the_first_start()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync());
         TestSilo silo = await StartAsync(options);
@@ -92,7 +92,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Peers_on_the_same_PostgreSQL_as_the_grain_directory_start_only_if_all_respond_or_with_TrustStorage()
+    public async Task Peers_wait_for_all_other_peers_if_they_share_a_PostgreSQL_server_with_the_grain_directory()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(Server.ConnectionString(await CreateDatabaseAsync()));
         TestSilo silo = await StartAsync(options);
@@ -136,7 +136,7 @@ public sealed class OrleansRollBackTests(PostgresServer server) : SiloScenario(s
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Bootstrap_writes_the_durability_markers_first_so_that_the_other_peers_start_even_if_one_is_lost()
+    public async Task The_remaining_peers_start_if_one_peer_is_lost_right_after_bootstrap()
     {
         OrleansGroupOptions options = await WithDatabasesAsync(await CreateDirectoryAsync()) with { Groups = 4 };
         var places = new PeerStorageLocations(options);

@@ -56,7 +56,7 @@ public sealed class OrleansTablesTests(PostgresServer server) : IClassFixture<Po
     [InlineData(false, true, true)]
     [InlineData(false, false, false)]
     [InlineData(true, true, false)]
-    public async Task The_first_server_of_a_new_cluster_decides_whether_the_cluster_uses_automatically_generated_TLS_keys(
+    public async Task The_first_server_decides_whether_a_new_cluster_uses_generated_TLS_keys(
         bool clusterExists, bool wanted, bool expected)
     {
         string database = await server.CreateDatabaseAsync();

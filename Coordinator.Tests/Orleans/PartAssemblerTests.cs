@@ -25,7 +25,7 @@ public sealed class PartAssemblerTests
     }
 
     [Fact]
-    public void A_newer_message_discards_the_incomplete_message_of_the_same_sender_only()
+    public void A_new_message_discards_only_the_same_senders_incomplete_message()
     {
         Assert.Null(_parts.Add(1, 1, 0, 2, [1]));
         Assert.Null(_parts.Add(1, 2, 1, 2, [4]));

@@ -12,7 +12,7 @@ public sealed class PeerAbilitiesTests
     private static readonly PeerKey Peer = new(0, new PeerId(2));
 
     [Fact]
-    public void Silos_are_ranked_for_a_peer_by_feature_level_then_database_access_then_recent_failure_of_that_peer()
+    public void A_silos_rank_depends_on_its_feature_level_database_access_and_recent_peer_failures()
     {
         var able = new SiloFacts { SupportedLevel = FeatureLevels.Known };
         SiloFacts failed = able.Clone(), cutOff = able.Clone(), earlier = able.Clone();

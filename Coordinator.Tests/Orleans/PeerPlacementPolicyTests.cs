@@ -24,7 +24,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void A_silo_gets_a_second_peer_only_when_every_other_has_one()
+    public void A_silo_gets_a_second_peer_only_when_every_other_silo_has_a_peer()
     {
         var placed = new Dictionary<PeerId, char> { [new(1)] = 'a', [new(2)] = 'b' };
         Assert.Equal('a', PeerPlacementPolicy.Choose(new(0, new(3)), Spots("a b"), placed, Three));
@@ -71,7 +71,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void When_a_silo_returns_the_fullest_silo_moves_a_peer_to_it_and_keeps_the_leader()
+    public void The_fullest_silo_moves_a_follower_to_a_returning_silo()
     {
         Assert.Equal("2>c", Moves('b', "a b c", leader: 3, "abb"));
         Assert.Equal("3>c", Moves('b', "a b c", leader: 1, "abb"));
@@ -79,7 +79,7 @@ public sealed class PeerPlacementPolicyTests
     }
 
     [Fact]
-    public void Nothing_moves_while_every_silo_has_a_peer_and_none_has_two_more_than_another() =>
+    public void No_peer_moves_if_the_peer_counts_of_the_silos_differ_by_at_most_one() =>
         Assert.Equal("", Moves('b', "a b", leader: 1, "abb"));
 
     [Fact]

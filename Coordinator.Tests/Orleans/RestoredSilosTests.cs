@@ -36,7 +36,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_cluster_restored_from_saved_snapshots_continues_from_them_and_is_not_restored_twice(bool isApart)
+    public async Task A_cluster_is_restored_from_snapshots_only_once(bool isApart)
     {
         ClusterRestore saved = await SaveAsync("saved");
         OrleansGroupOptions options = await OptionsAsync(isApart);
@@ -137,8 +137,8 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
         OrleansRestore NewStart() => new(Files, _ => Task.FromResult(others), new BootstrapNotice(reported.Add, NullLogger.Instance));
         Task<bool> AgreesAsync(OrleansRestore start) => start.AgreesAsync(cluster, [database], lacking: [], CancellationToken.None);
 
-        // The restored cluster has never had a leader. An earlier start must therefore have crashed, and the restore
-        // may continue.
+        // The restored cluster has never had a leader, so an earlier restore attempt must have crashed. This silo may
+        // therefore continue the restore.
         Assert.True(await AgreesAsync(NewStart()));
         await using NpgsqlConnection connection = await Server.ConnectAsync(Database);
         await using var lead = new NpgsqlCommand("UPDATE coordinator.peer SET term = 2 WHERE peer_id = 3", connection);
@@ -159,7 +159,7 @@ public sealed class RestoredSilosTests(PostgresServer server) : SiloScenario(ser
     }
 
     [Fact]
-    public async Task All_groups_are_rebuilt_and_restored_from_the_one_surviving_database_of_three()
+    public async Task All_groups_can_be_recovered_when_only_one_of_three_databases_survives()
     {
         OrleansGroupOptions options = await OptionsAsync(isApart: true);
         TestSilo silo = await StartAsync(options);

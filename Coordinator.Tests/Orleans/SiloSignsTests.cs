@@ -101,7 +101,7 @@ public sealed class SiloSignsTests
     }
 
     [Fact]
-    public async Task Only_one_of_two_suspicion_votes_is_passed_to_Orleans_if_clock_skew_separates_their_timestamps()
+    public async Task Orleans_sees_only_one_of_two_suspicion_votes_if_the_voters_clocks_are_far_apart()
     {
         MembershipEntry entry = Entry();
         // The clock of the second voter is an hour ahead, so that silo considered the first vote expired.
@@ -112,8 +112,8 @@ public sealed class SiloSignsTests
             silo.Services.AddSingleton(StoredTable.Of(entry));
         });
         MembershipTableData reported = await host.Services.GetRequiredService<IMembershipTable>().ReadAllAsync(CancellationToken.None);
-        // Orleans must see only one vote. It terminates a silo that finds both required votes on a membership entry
-        // that is not marked dead.
+        // Orleans must see only one vote. Orleans terminates a silo that reads a membership entry that has both
+        // required votes but is not marked dead.
         Assert.Single(reported.Members[0].Item1.SuspectTimes!);
     }
 
@@ -222,8 +222,8 @@ public sealed class SiloSignsTests
     }
 
     /// <summary>
-    /// A fake membership service that reports success for every call. Like Orleans, it does so before the membership
-    /// table is written.
+    /// A fake membership service that reports success for every call. Like the real Orleans service, the fake reports
+    /// success before the membership table is written.
     /// </summary>
     public class Evicting : DispatchProxy
     {

@@ -34,7 +34,7 @@ public sealed class SiloWithoutPeerTests(PostgresServer server) : SiloScenario(s
     }
 
     /// <summary>
-    /// Watches a revision that, including its previous values, exceeds the maximum size of a response between silos.
+    /// Watches a revision that is too large for one response between silos when the previous values are included.
     /// </summary>
     private static async Task LargeRevisionAsync(CoordinatorClient client, CancellationToken stopping)
     {

@@ -38,8 +38,8 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         await StopAsync(Running[1]);
         OrleansGroup first = Running[0].Group;
         await UntilAsync(() => Task.FromResult(first.Peers.Count == 3 && first.AllRun), "the first silo has all peers");
-        // Block one peer temporarily on the first silo, so that no silo can run it for a while. The peer must wait for
-        // the first silo instead of moving to the older one.
+        // Temporarily block one peer from running on the first silo. The only other silo has an older version and
+        // cannot run the peer. The peer must wait for the first silo instead of moving to the older silo.
         HostedPeer failed = first.HostedPeers.First();
         first.Tombstones.Lay(failed.Key, ran: TimeSpan.Zero);
         await failed.LeaveAsync("The test forces a new placement.");
@@ -49,7 +49,10 @@ public sealed class UnableSiloTests(PostgresServer server) : SiloScenario(server
         Assert.Empty(earlier.Groups.Tombstones.Standing());
     }
 
-    /// <summary>Waits until the second silo has a peer, which must be placed again when that silo stops.</summary>
+    /// <summary>
+    /// Waits until the second silo runs a peer. Stopping that silo then forces Orleans to choose another silo for the
+    /// peer.
+    /// </summary>
     private async Task SharedAsync()
     {
         await ReadyAsync();
@@ -79,8 +82,8 @@ public sealed class UnreachedDatabaseTests(PostgresServer server) : SiloScenario
         await UntilAsync(() => Task.FromResult(third.Group.Peers.Count == 1 && third.Group.AllRun), "the third silo has a peer");
         await StopAsync(third);
         await StopAsync(first);
-        // The second silo runs the two peers whose databases it can reach. The third peer waits until its database
-        // becomes reachable, or until a silo that can reach it joins.
+        // The second silo runs the two peers whose databases it can reach. The third peer does not run until some
+        // silo can reach that peer's database.
         await UntilAsync(() => Task.FromResult(second.Group.Peers.Count == 2), "the second silo has two peers");
         TestSilo fourth = await StartAsync(options);
         await UntilAsync(() => Task.FromResult(fourth.Group.AllRun), "all peers run");

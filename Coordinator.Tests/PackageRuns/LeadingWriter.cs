@@ -20,9 +20,9 @@ internal sealed class LeadingWriter(NpgsqlDataSource database) : LeaderBackgroun
     public static readonly TimeSpan Ttl = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The SQL that creates the table of accepted writes. Each row's number is generated after the fencing token check,
-    /// which locks the fence row until the transaction ends. The numbers therefore follow the order in which the writes
-    /// were accepted.
+    /// The SQL that creates the table of accepted writes. The row numbers reflect the order in which the writes were
+    /// accepted. The order is guaranteed because each number is generated after the fencing token check, and that check
+    /// holds a row lock until the transaction ends.
     /// </summary>
     public const string Table =
         "CREATE TABLE accepted (number bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, token bigint NOT NULL, worker int NOT NULL)";

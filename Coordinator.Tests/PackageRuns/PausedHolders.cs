@@ -5,9 +5,9 @@ using Coordinator.Tests.Fences;
 namespace Coordinator.Tests.PackageRuns;
 
 /// <summary>
-/// A process that acquires thousands of locks and is then paused until another process has acquired them. When it
-/// resumes, it writes as if it still held them. Any holder does this if it is paused just after it last checked its
-/// lock.
+/// A process that acquires thousands of locks and is then paused until another process has acquired those locks. When
+/// the paused process resumes, it writes as if it still held the locks. A real holder behaves the same way if it is
+/// paused between checking its lock and writing.
 /// </summary>
 internal static class PausedHolders
 {

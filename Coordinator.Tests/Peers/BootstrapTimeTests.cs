@@ -9,8 +9,8 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Verifies that a new group starts above any fencing token that an earlier group may have issued, even if the silo's
-/// clock is behind.
+/// Verifies that the fencing tokens of a new group are higher than any token that an earlier group may have issued,
+/// even if the silo's clock is behind.
 /// </summary>
 public sealed class BootstrapTimeTests(PostgresServer server) : IClassFixture<PostgresServer>
 {

@@ -30,8 +30,8 @@ public sealed class ChangedGroupsTests
     }
 
     /// <summary>
-    /// Each producer writes a counter and then adds its group to the set. The consumer must see that counter value when
-    /// it takes the group, either this time or a later time.
+    /// Each producer updates a counter and then adds its group to the set of changed groups. The consumer reads the
+    /// counter whenever it takes the group from the set, and must eventually see the latest value.
     /// </summary>
     [Fact]
     public async Task No_change_is_missed_when_groups_are_added_and_taken_concurrently()

@@ -38,7 +38,7 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_silo_that_only_forwards_requests_is_ready_but_does_not_count_as_taking_part_until_its_peer_runs()
+    public async Task A_silo_is_ready_but_is_not_reported_as_participating_while_it_only_forwards_requests()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();
@@ -334,7 +334,8 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
         long putAtMs = known.Jobs[0].DueAfterUnixMs;
         Assert.InRange(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - putAtMs, 0, 600_000);
 
-        // The first due time is an hour ahead of every silo's clock. The second is just after the job was created.
+        // Try to start two runs. The first run is due an hour in the future on every silo's clock. The second run is
+        // due just after the job was created.
         Assert.All(await StartAsync(putAtMs + 3_600_000), error => Assert.Equal(ErrorCode.RunNotDue, error));
         while (DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() <= putAtMs)
             await Task.Delay(1);

@@ -120,7 +120,7 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_silo_that_lost_its_database_has_no_peer_of_any_group_until_they_are_replaced()
+    public async Task A_silo_that_lost_its_database_runs_no_peers_until_its_lost_peers_are_replaced()
     {
         await _silos.StartAsync(SilosInMemory.Ids);
         await OneClusterAsync();

@@ -74,8 +74,8 @@ public abstract class EmbeddedGroupScenario(PostgresServer server) : IClassFixtu
     }
 
     /// <summary>
-    /// Waits for a leader and returns it. The peer that just responded might have lost leadership before a successor is
-    /// elected.
+    /// Waits until the group has a leader, and returns the leader. The wait is needed even right after a successful
+    /// request, because the leader might have stepped down since then.
     /// </summary>
     private protected PeerLoop Leader()
     {

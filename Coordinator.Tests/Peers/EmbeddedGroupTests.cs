@@ -57,7 +57,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_wait_that_cannot_be_retried_is_withdrawn_when_its_replica_stops()
+    public async Task A_non_retryable_lock_request_leaves_the_queue_when_its_replica_stops()
     {
         long holder = await CreateSessionAsync();
         long waiter = await CreateSessionAsync();
@@ -99,7 +99,7 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task An_abandoned_wait_with_a_request_id_stays_queued_until_it_is_retried_or_canceled()
+    public async Task An_abandoned_lock_request_stays_queued_if_it_has_a_request_id()
     {
         long holder = await CreateSessionAsync();
         long waiter = await CreateSessionAsync();
@@ -155,12 +155,12 @@ public sealed class EmbeddedGroupTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task A_restart_of_the_whole_group_loses_no_log_time()
+    public async Task The_replicated_clock_does_not_go_back_when_the_whole_group_restarts()
     {
         long holder = await CreateSessionAsync();
         await AcquireAsync(holder, waitUs: 0);
-        // Shutdown waits at most one second for its final entry and does not wait for a new leader. On a busy machine
-        // the entry might not be written, so the test tries twice.
+        // Try twice, because on a busy machine the final log entry might not be written during shutdown. Shutdown
+        // waits at most one second for that entry and does not wait for a new leader.
         Assert.True(await IsKeptAsync() || await IsKeptAsync());
 
         async Task<bool> IsKeptAsync()

@@ -64,8 +64,8 @@ public sealed class EmbeddedRestTests(PostgresServer server) : EmbeddedGroupScen
         PeerLoop leader = Leader();
         Assert.Null(late.Read(leader));
         await UntilAsync(() => late.Read(leader) == 1);
-        // Each earlier read queued a job count on the leader. All of those counts have finished when this callback
-        // runs.
+        // Wait for the leader to finish counting late jobs. Each earlier read queued one count on the leader, and
+        // this callback runs after all of them.
         TaskCompletionSource counted = new(TaskCreationOptions.RunContinuationsAsynchronously);
         leader.Post(_ => counted.SetResult());
         await counted.Task.WaitAsync(WaitTimeout);

@@ -136,7 +136,7 @@ public sealed class EmbeddedWatchTests(PostgresServer server) : EmbeddedGroupSce
     }
 
     [Fact]
-    public async Task Session_watch_reports_its_grants_once_then_a_forced_release_and_the_session_end()
+    public async Task Session_watch_reports_the_initial_grants_and_each_later_change()
     {
         long session = await CreateSessionAsync();
         await Gateway.ExecuteAsync(

@@ -29,7 +29,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void During_a_write_burst_only_the_last_commit_notice_is_sent_after_the_delay_and_later_ones_are_not_delayed()
+    public void Only_the_last_commit_notice_of_a_write_burst_is_sent()
     {
         BeginSeries();
         Envelope[] appends = [Append(), Append()];
@@ -46,7 +46,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Provisional_read_response_is_sent_only_if_the_epoch_is_not_confirmed_before_the_delay_ends()
+    public void Provisional_read_response_is_dropped_if_the_confirmed_response_follows_in_time()
     {
         for (int i = 0; i < HeldMessages.MinSeries + 5; i++)
         {
@@ -71,7 +71,7 @@ public sealed class HeldMessagesTests : IDisposable
     }
 
     [Fact]
-    public void Messages_keep_their_order_are_delayed_only_briefly_and_are_dropped_only_if_superseded_by_the_same_type() => TestSeeds.Run(1, 40, seed =>
+    public void Messages_are_sent_promptly_and_in_order_unless_they_are_superseded() => TestSeeds.Run(1, 40, seed =>
     {
         Random random = new(seed);
         List<(Envelope Envelope, TimeSpan At)> given = [];

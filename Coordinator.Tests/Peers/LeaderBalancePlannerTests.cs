@@ -22,7 +22,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Only_the_silo_that_leads_the_most_groups_transfers_leadership_and_the_others_only_detect_the_imbalance()
+    public void Only_the_silo_that_leads_the_most_groups_transfers_leadership()
     {
         var led = Led(("a", 4), ("b", 3), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "b", "c"), .. Movable("b", "a", "c")];
@@ -42,7 +42,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Most_loaded_silo_that_cannot_transfer_does_not_block_the_next_one()
+    public void Second_most_loaded_silo_transfers_leadership_if_the_most_loaded_silo_cannot()
     {
         var led = Led(("a", 5), ("b", 4), ("c", 0));
         MovableGroup[] movable = [.. Movable("a", "a", "b"), .. Movable("b", "a", "c")];
@@ -58,7 +58,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Quarter_of_the_difference_is_transferred_at_once_to_the_least_loaded_silos()
+    public void One_round_of_transfers_moves_a_quarter_of_the_imbalance_to_the_least_loaded_silos()
     {
         MovableGroup[] movable = [.. Enumerable.Range(0, 40).Select(group => new MovableGroup(group, "a", ["a", "b", "c"]))];
         LeaderBalancePlan plan = LeaderBalancePlanner.Plan("a", Led(("a", 40), ("b", 8), ("c", 4)), 0, movable);
@@ -67,7 +67,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Groups_without_a_known_leader_count_toward_the_receiving_silo()
+    public void Groups_without_a_known_leader_are_assumed_to_be_led_by_the_transfer_target()
     {
         var led = Led(("a", 5), ("b", 2));
         Assert.NotEmpty(LeaderBalancePlanner.Plan("a", led, 1, Movable("a", "b")).Steps);
@@ -77,7 +77,7 @@ public sealed class LeaderBalancePlannerTests
     }
 
     [Fact]
-    public void Any_distribution_converges_to_a_difference_of_at_most_one_without_unnecessary_transfers()
+    public void Leader_counts_converge_to_a_difference_of_at_most_one_from_any_distribution()
     {
         var random = new Random(1);
         for (int round = 0; round < 200; round++)
@@ -103,8 +103,9 @@ public sealed class LeaderBalancePlannerTests
     }
 
     /// <summary>
-    /// Each silo sees its own transfers immediately, and sees the transfers of other silos after a delay, in order per
-    /// group. After a silo transfers a group, it treats the leader as unknown until the new leader is reported.
+    /// Each silo sees its own leadership transfers immediately. It sees the transfers of other silos after a delay, but
+    /// in the correct order for each group. After a silo transfers the leadership of a group, it treats that group's
+    /// leader as unknown until the new leader is reported.
     /// </summary>
     [Fact]
     [Trait("Category", "Slow")]

@@ -19,7 +19,7 @@ public sealed class MembershipReconcilerTests(PostgresServer server) : EmbeddedG
     private protected override ReplicaOptions Replica => new() { TickUs = 20_000, LazyCommitUs = 100_000 };
 
     [Fact]
-    public async Task Unassigned_peer_row_is_used_to_replace_a_lost_peer()
+    public async Task Stored_peer_that_is_not_yet_a_member_replaces_a_lost_peer()
     {
         var storageId = Guid.NewGuid();
         await MakeAsync(new PeerId(4), storageId, addition: null);

@@ -49,7 +49,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Confirming_an_upgrade_is_idempotent_and_is_rejected_if_a_member_does_not_support_the_level()
+    public async Task Upgrade_confirmation_succeeds_only_for_a_feature_level_that_all_members_support()
     {
         GroupDescription group = await DescribeAsync();
         Assert.Equal((FeatureLevels.Known, FeatureLevels.Known), (group.FeatureLevel, group.PossibleLevel));
@@ -93,7 +93,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Added_peer_is_promoted_from_learner_to_voter_and_the_same_nonce_adds_no_second_peer()
+    public async Task Added_peer_is_promoted_from_learner_to_voter()
     {
         await PutAsync("before");
         var nonce = Guid.NewGuid();
@@ -179,7 +179,7 @@ public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGro
     }
 
     [Fact]
-    public async Task Leader_is_removed_after_a_leadership_transfer_and_the_last_voter_cannot_be_removed()
+    public async Task Leader_can_be_removed_unless_it_is_the_last_voter()
     {
         foreach (int left in new[] { 2, 1 })
         {

@@ -33,7 +33,8 @@ public sealed class QuorumMonitorTests(PostgresServer server) : SiloMembershipSc
         await UntilAsync(() => Task.FromResult(Reported(3047).Length > 0), () => "the quorum loss is logged");
         Assert.EndsWith("Missing peers: b (unreachable), c (unreachable)", Reported(3047)[0], StringComparison.Ordinal);
 
-        // Each silo logs independently, and the restarted silo may wait a long time for a leader. Exclude its log.
+        // Discard the log of the restarted silo. That silo may wait a long time for a leader and would then log a
+        // quorum loss of its own.
         Silos.Logs = NullLoggerFactory.Instance;
         await Silos.StartAsync("c");
         await UntilAsync(() => Task.FromResult(Reported(3048).Length > 0), () => "the quorum recovery is logged");

@@ -109,8 +109,8 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
         await ReadAsync(0);
         await ReadAsync(1);
         await _silos.StopAsync(SilosInMemory.Ids);
-        // A silo that has never heard from a leader may start with the same restore options. The majority that has
-        // heard from one must reject them.
+        // Expect a majority of the silos to reject a second start with the same restore options. A silo is allowed
+        // to accept those options only if it has never received a message from a leader.
         List<string> rejected = [];
         foreach (string silo in SilosInMemory.Ids)
         {
@@ -139,7 +139,7 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Bootstrapping_silo_that_lost_its_database_repeats_the_restore_only_if_no_other_silo_has_joined()
+    public async Task Restore_is_repeated_after_a_database_loss_only_if_no_other_silo_has_joined()
     {
         _silos.ReportClusterOnly("a");
         await _silos.StartAsync(SilosInMemory.Ids);

@@ -40,7 +40,8 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
     public async Task DisposeAsync() => await _silos.EndAsync();
 
     /// <summary>
-    /// Specifies what is lost in addition to the database rows, and therefore cannot reveal the rollback.
+    /// Specifies which other data is lost when the database rows are rolled back. Lost data cannot be used to detect
+    /// the rollback.
     /// </summary>
     public enum Lost
     {
@@ -88,7 +89,7 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Deliberately_restored_group_runs_once_the_operator_trusts_its_storage_and_keeps_running_after_restarts()
+    public async Task Rolled_back_group_runs_again_after_the_operator_sets_TrustStorage()
     {
         string kept = await PutSomeAsync();
         await _silos.StopAsync(SilosInMemory.Ids);
@@ -221,8 +222,8 @@ public sealed class RollBackTests(PostgresServer server) : IClassFixture<Postgre
         ?? $"the silo runs no peer: {_silos.Joined(silo).Exception?.InnerException?.ToString() ?? _silos[silo].Gateway.Notice}";
 
     /// <summary>
-    /// Determines whether the silo's durability marker is current and all peers are idle (quiesced), which means that
-    /// the other peers have seen all writes of the silo's peer.
+    /// Returns whether the silo's durability marker is current and all peers are idle (quiesced). If all peers are
+    /// idle, the other peers have seen every write of this silo's peer.
     /// </summary>
     private bool IsRemembered(string silo)
     {

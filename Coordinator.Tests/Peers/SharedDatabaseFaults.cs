@@ -108,7 +108,7 @@ public abstract class SharedDatabaseFaults(PostgresServer server) : IClassFixtur
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Rolled_back_database_serves_no_requests_until_the_operator_trusts_it_once()
+    public async Task Rolled_back_database_serves_no_requests_until_a_start_with_TrustStorage()
     {
         string kept = await PutAsync();
         await KeepRowsAsync();

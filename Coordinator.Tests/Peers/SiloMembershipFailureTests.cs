@@ -17,7 +17,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_leader_silo_that_crashes_before_asking_another_silo_to_create_a_peer_leaves_nothing_behind()
+    public async Task No_peer_is_stored_if_the_leader_crashes_before_sending_the_create_request()
     {
         (string leader, string other) = await LeaderAndOtherAsync();
         Task? killed = null;
@@ -135,7 +135,7 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    public async Task A_late_request_from_an_earlier_leader_creates_a_non_member_peer_that_is_cleaned_up()
+    public async Task A_peer_created_by_a_late_request_from_a_former_leader_is_deleted()
     {
         ForwardedAnswer late = await Silos["d"].RespondAsync(Make(2), CancellationToken.None);
         Assert.Equal((ErrorCode.Ok, 2L), (late.PeerMade.Error, late.PeerMade.PeerId));
@@ -200,8 +200,8 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     /// <summary>
-    /// Stops a silo during a request. The silo is disconnected immediately, but the request handler cannot wait for the
-    /// stop to complete.
+    /// Stops a silo while it is handling a request. The silo is disconnected immediately. This method does not wait for
+    /// the stop to complete, because it is called from the request handler.
     /// </summary>
     private ForwardedAnswer Killed(ref Task? killed, string silo, ForwardedAnswer response)
     {

@@ -129,8 +129,8 @@ public abstract class SiloMembershipScenario(PostgresServer server) : IClassFixt
     }
 
     /// <summary>
-    /// Waits until the members are exactly the specified voters, each runs on its specified silo, and no running silo
-    /// hosts any other peer.
+    /// Waits until the group's members are exactly the specified voters and each voter runs on its specified silo. Also
+    /// waits until no running silo hosts any other peer.
     /// </summary>
     private protected Task UntilVotersAreAsync(params (string Silo, long Peer)[] voters) => UntilAsync(
         () => Task.FromResult(Leader() is { } leader && Silos[leader].Hosted.SettledLeader()?.Membership is { } membership

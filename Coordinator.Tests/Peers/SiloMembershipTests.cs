@@ -14,7 +14,8 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
         await LostDatabase.IsMadeUpForAsync(this, isAsked: true);
         Assert.Equal(ErrorCode.PeerNotFound, (await AskAsync("c", Add("", replaces: 1, Guid.NewGuid()))).Error);
 
-        // The new peers are full members: two of them form a quorum after one restarts.
+        // Verify that the new peers are full members. Two of them must form a quorum, even after one of the two has
+        // restarted.
         await Silos.StopAsync("a", "b");
         await Silos.StartAsync("a");
         await Silos.Joined("a").WaitAsync(WaitTimeout);
@@ -79,7 +80,7 @@ public sealed class SiloMembershipTests(PostgresServer server) : SiloMembershipS
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_group_grows_to_five_and_shrinks_to_three_and_each_removed_peer_is_deleted_automatically()
+    public async Task A_group_can_grow_to_five_peers_and_shrink_back_to_three()
     {
         await ExtendAsync("d", "e");
         await AddAsync("d", "d");

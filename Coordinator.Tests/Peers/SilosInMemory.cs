@@ -33,8 +33,8 @@ internal sealed class SilosInMemory(PostgresServer server)
     public Func<string, string, ForwardedRequest, ForwardedAnswer?> Interfere { get; set; } = (_, _, _) => null;
 
     /// <summary>
-    /// Blocks bootstrap requests from all silos except <paramref name="bootstrapper"/>, so that they cannot learn the
-    /// cluster's identity or that it has been bootstrapped.
+    /// Blocks bootstrap requests from all silos except <paramref name="bootstrapper"/>. The blocked silos cannot learn
+    /// the cluster's identity or whether the cluster has been bootstrapped.
     /// </summary>
     public void ReportClusterOnly(string bootstrapper) => Interfere = (own, _, request) =>
         own != bootstrapper && request.Bootstrap is not null ? Failure(ErrorCode.NoQuorum) : null;
@@ -73,13 +73,14 @@ internal sealed class SilosInMemory(PostgresServer server)
     public TimeSpan SpreadInterval { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The value for <see cref="SiloGroupOptions.FirstTurn"/>, which is how long the preferred peer of a new group has
-    /// to become the leader. Zero selects the default.
+    /// The value for <see cref="SiloGroupOptions.FirstTurn"/>. It sets how long the preferred peer of a new group is
+    /// given to win the first election. Zero selects the default.
     /// </summary>
     public TimeSpan FirstTurn { get; set; }
 
     /// <summary>
-    /// The election timeout in ticks. Tests increase it if machine load must not cause a leadership change.
+    /// The election timeout in ticks. A test increases the timeout to prevent machine load from causing a leadership
+    /// change.
     /// </summary>
     public int ElectionTicks { get; set; } = 10;
 
@@ -101,8 +102,8 @@ internal sealed class SilosInMemory(PostgresServer server)
             foreach (string other in _up.Keys.Where(other => other != silo))
             {
                 _up[other].LinkUp(silo);
-                // Repeat if the other silo has published a newer status in the meantime, because a real connection
-                // delivers updates in order.
+                // Deliver the other silo's status again if that silo has published a newer status in the meantime. As
+                // on a real connection, the newest status must arrive last.
                 SiloFacts? heard = null;
                 while (_reported.TryGetValue(other, out SiloFacts? facts) && !ReferenceEquals(facts, heard))
                     group.FactsReceived(other, heard = facts);

@@ -9,8 +9,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>
-/// Tests the checks before an upgrade is confirmed. Confirmation is irreversible, so it applies to all groups or none,
-/// and is rejected while any silo runs an earlier version.
+/// Tests the checks that run before a cluster upgrade is confirmed. Confirmation is irreversible, so it must apply to
+/// either all Raft groups or no group. Confirmation is rejected while any silo runs an earlier version.
 /// </summary>
 public sealed class UpgradeReadinessTests
 {
@@ -20,7 +20,7 @@ public sealed class UpgradeReadinessTests
     [Theory]
     [InlineData(10, "Server c supports feature level 10, but 100 is required. Upgrade it first.")]
     [InlineData(0, "Server c runs an older version. Upgrade it first.")]
-    public void A_silo_without_a_peer_is_also_checked(int level, string why)
+    public void The_upgrade_check_includes_silos_that_host_no_Raft_peer(int level, string why)
     {
         SiloLevel[] silos = [new("b", Next), new("c", level)];
         Assert.Equal(why, UpgradeReadiness.WhyNot(Next, silos, []));
@@ -60,7 +60,7 @@ public sealed class UpgradeReadinessTests
     [InlineData(9, 9, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known, FeatureLevels.Known, FeatureLevels.Known)]
     [InlineData(FeatureLevels.Known + 1, FeatureLevels.Known + 1, FeatureLevels.Known + 1)]
-    public void Coordctl_confirms_the_highest_possible_feature_level_or_requests_a_higher_one_to_learn_what_blocks_it(int level, int possible, int asked) =>
+    public void Coordctl_requests_the_highest_possible_feature_level_or_a_higher_level_if_the_upgrade_is_blocked(int level, int possible, int asked) =>
         Assert.Equal(asked, ClusterCommands.LevelToConfirm(
             [Info(0, level, possible), Info(1, level + 1, level + 1)]));
 

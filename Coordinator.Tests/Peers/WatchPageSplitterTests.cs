@@ -23,7 +23,8 @@ public sealed class WatchPageSplitterTests
     {
         WatchPage fits = Page(next: 9, (8, 1000), (8, 0));
         int room = WatchPageSplitter.MaxPartBytes - fits.Events.Sum(reported => reported.CalculateSize() + 8);
-        // Longer values have longer length prefixes in the value, the entry and the event.
+        // Start 20 bytes below the available size, because a longer value needs longer length prefixes in the encoded
+        // value, entry and event.
         int value = room - 20;
         while (Size(Page(next: 9, (8, 1000), (8, value))) < WatchPageSplitter.MaxPartBytes)
             value++;
@@ -34,7 +35,7 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_that_is_split_into_parts_counts_as_delivered_only_with_its_last_part()
+    public void A_split_revision_counts_as_delivered_only_after_its_last_part_arrives()
     {
         WatchPage[] parts = [.. WatchPageSplitter.Split(
             Page(next: 20, (10, 100), (11, 700_000), (11, 700_000), (11, 700_000), (12, 700_000)))];
@@ -46,14 +47,14 @@ public sealed class WatchPageSplitterTests
     }
 
     [Fact]
-    public void A_revision_too_large_for_one_message_between_silos_is_delivered_in_parts_with_each_key_once()
+    public void An_oversized_revision_is_delivered_in_parts_without_duplicate_keys()
     {
         WatchPage whole = Page(next: 12, [.. Enumerable.Repeat((10L, 900_000), 12), (11, 10)]);
         var position = new WatchPosition(new Watch { Config = new WatchConfig { IsPrefix = true, FromRevision = 10, AfterKey = "" } });
         List<string> reported = [];
         for (int asked = 1; position.Next().Config.FromRevision < 12; asked++)
         {
-            // Simulate what the other silo sends. Its replica always reads whole revisions.
+            // Simulate the response of the remote silo. The replica on that silo always reads whole revisions.
             WatchPage sent = WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(Rest(position.Next().Config.FromRevision), position.Next())).First();
             Assert.InRange(sent.CalculateSize(), 1, 2 * WatchPageSplitter.MaxPartBytes);
             // A silo that runs an earlier version cannot resume within a revision and resends the whole revision.

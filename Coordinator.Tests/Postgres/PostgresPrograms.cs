@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// Locates and runs the PostgreSQL programs. They cannot run as root, so they run as another user if the current user
-/// is root.
+/// Locates and runs the PostgreSQL executables. PostgreSQL cannot run as root, so the executables run as another user
+/// if the current user is root.
 /// </summary>
 internal static class PostgresPrograms
 {
@@ -16,8 +16,8 @@ internal static class PostgresPrograms
     public static string Folder { get; } = FindFolder();
 
     /// <summary>
-    /// The directory with all programs of the PostgreSQL installation. <see cref="Folder"/> may contain only links to
-    /// some of them.
+    /// The directory that contains all executables of the PostgreSQL installation. In contrast, <see cref="Folder"/>
+    /// might contain only links to some of the executables.
     /// </summary>
     public static string InstallationFolder { get; } =
         Path.GetDirectoryName(File.ResolveLinkTarget(Path.Combine(Folder, "postgres"), returnFinalTarget: true)?.FullName) ?? Folder;
@@ -81,8 +81,8 @@ internal static class PostgresPrograms
         string pidFile = Path.Combine(dataFolder, "postmaster.pid");
         if (!File.Exists(pidFile) || File.ReadLines(pidFile).ElementAtOrDefault(6)?.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var key, _])
             return;
-        // Remove the segment by its key, which is the inode of the data directory. Its ID could belong to another
-        // program's segment by now.
+        // Remove the shared memory segment by its key, which is the inode of the data directory. The segment ID is not
+        // safe to use, because another program might have reused that ID.
         using Process remove = Process.Start(new ProcessStartInfo("ipcrm", ["-M", key]) { RedirectStandardError = true })!;
         remove.WaitForExit();
     }

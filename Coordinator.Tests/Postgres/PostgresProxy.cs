@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// A proxy between a client and the server's socket. It can hold back data in either direction, and can disconnect the
-/// client while the server side stays open and receives the held data.
+/// A proxy between a client and the PostgreSQL server's socket. The proxy can delay data in either direction. It can
+/// also disconnect the client and still deliver the delayed data to the server.
 /// </summary>
 public sealed class PostgresProxy : IAsyncDisposable
 {
@@ -31,7 +31,7 @@ public sealed class PostgresProxy : IAsyncDisposable
     public long RequestedBytes => _links.Sum(link => link.RequestedBytes);
 
     /// <summary>The number of bytes received from the server, whether or not they were forwarded.</summary>
-    public long CompletedBytes => _links.Sum(link => link.CompletedBytes);
+    public long ResponseBytes => _links.Sum(link => link.ResponseBytes);
 
     /// <summary>
     /// Holds back further requests on the currently open connections. New connections are not affected.
@@ -120,7 +120,7 @@ public sealed class PostgresProxy : IAsyncDisposable
         private volatile TaskCompletionSource _responses = Open();
         private volatile bool _cut;
         private long _requestedBytes;
-        private long _completedBytes;
+        private long _responseBytes;
 
         public Link(Socket client, Socket server)
         {
@@ -139,14 +139,14 @@ public sealed class PostgresProxy : IAsyncDisposable
                     }
                 });
             _ = PumpAsync(
-                _server, _client, () => _responses.Task, bytes => Interlocked.Add(ref _completedBytes, bytes), _client.Dispose);
+                _server, _client, () => _responses.Task, bytes => Interlocked.Add(ref _responseBytes, bytes), _client.Dispose);
         }
 
         public bool IsCut => _cut;
 
         public long RequestedBytes => Interlocked.Read(ref _requestedBytes);
 
-        public long CompletedBytes => Interlocked.Read(ref _completedBytes);
+        public long ResponseBytes => Interlocked.Read(ref _responseBytes);
 
         // Held requests must reach the server even if the client disconnects.
         public void HoldRequests()

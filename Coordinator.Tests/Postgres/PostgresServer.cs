@@ -5,11 +5,11 @@ using Npgsql;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// A private PostgreSQL server for the tests of one class. It listens on a Unix socket and has fsync enabled.
+/// A private PostgreSQL server for the tests of one class. The server listens on a Unix socket and has fsync enabled.
 /// </summary>
 /// <remarks>
-/// The tests of a class run sequentially, so each can stop, kill or restart the server. It is running again for the
-/// next test. This class is not thread-safe.
+/// The tests of a class run sequentially, so each test can stop, kill or restart the server. A stopped server is
+/// restarted for the next test. This class is not thread-safe.
 /// </remarks>
 public sealed class PostgresServer : IAsyncLifetime
 {
@@ -24,8 +24,9 @@ public sealed class PostgresServer : IAsyncLifetime
     /// </summary>
     private static readonly Lazy<Task<string>> Template = new(MakeTemplateAsync);
 
-    // Whether this server runs its own initdb. Silos distinguish servers by the system identifier that initdb
-    // generates, which all copies of the template share.
+    // Whether this server runs its own initdb instead of copying the shared template directory. Silos distinguish
+    // PostgreSQL servers by the system identifier that initdb generates, and all copies of the template have the same
+    // identifier.
     private bool _isApart;
 
     /// <summary>The primary server if this server is a standby; otherwise, null.</summary>
@@ -34,8 +35,8 @@ public sealed class PostgresServer : IAsyncLifetime
     private Process? _process;
     private PostgresServer? _other;
 
-    // The connection is reused, because opening one for each database and each check would cost more than most tests
-    // do.
+    // The connection is reused, because opening a connection for each database and each check would take longer than
+    // most tests.
     private NpgsqlConnection? _admin;
     private int _databases;
 
@@ -151,7 +152,8 @@ public sealed class PostgresServer : IAsyncLifetime
                 throw new TimeoutException($"PostgreSQL in {_folder} does not start.");
             }
 
-            // After the server was killed, a new server exits immediately until the old backend processes have exited.
+            // Launch the server again if it has exited. After a server is killed, each new server process exits
+            // immediately as long as the old backend processes are still running.
             if (_process is null or { HasExited: true })
             {
                 Launch(settings);
@@ -223,7 +225,8 @@ public sealed class PostgresServer : IAsyncLifetime
     }
 
     /// <summary>
-    /// Freezes all rows and skips so many transaction ids that every stored id appears to be in the future.
+    /// Freezes all rows, and then advances the transaction ID counter until every stored transaction ID appears to be
+    /// in the future.
     /// </summary>
     public async Task WrapTransactionIdsAsync()
     {

@@ -3,7 +3,8 @@ using Npgsql;
 namespace Coordinator.Tests.Postgres;
 
 /// <summary>
-/// Simulates a database rollback that the peers are unaware of, by restoring their rows to an earlier state.
+/// Restores the stored rows of Raft peers to an earlier state. This simulates a database rollback that the peers are
+/// unaware of.
 /// </summary>
 internal static class RowsPutBack
 {

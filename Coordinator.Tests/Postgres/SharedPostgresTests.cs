@@ -238,7 +238,8 @@ public sealed class SharedPostgresTests : IClassFixture<SharedPostgresTests.Data
     }
 
     /// <summary>
-    /// A data folder shared by most tests, because each new one requires creating a database cluster.
+    /// A data folder that most tests share, because each new data folder requires creating a PostgreSQL database
+    /// cluster.
     /// </summary>
     public sealed class DataFolder : IDisposable
     {

@@ -23,7 +23,7 @@ public sealed class AsyncStorageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_entry_committed_by_other_peers_is_applied_before_the_local_write_only_with_ApplyBeforeOwnWrite(bool option)
+    public void Only_ApplyBeforeOwnWrite_allows_applying_a_committed_entry_before_it_is_written_locally(bool option)
     {
         RawNode raft = Leader(option, out MemoryStorage storage);
         raft.Propose("x"u8.ToArray());
@@ -84,7 +84,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_write_response_from_an_earlier_term_does_not_make_entries_stable_but_the_next_one_does()
+    public void Entries_become_stable_only_after_a_storage_response_from_the_current_term()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         raft.Step(Append(new Term(1), 0, 0, 1, 1, 1));
@@ -101,7 +101,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void Entries_replaced_during_a_write_stay_in_memory_until_their_own_write_completes()
+    public void Replacement_entries_stay_in_memory_until_they_are_written_to_storage()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         raft.Step(Append(new Term(1), 0, 0, 1));
@@ -146,7 +146,7 @@ public sealed class AsyncStorageTests
     }
 
     [Fact]
-    public void A_membership_change_applied_late_does_not_modify_the_configuration_of_a_newer_snapshot()
+    public void Applying_an_old_membership_change_does_not_overwrite_the_configuration_from_a_newer_snapshot()
     {
         RawNode raft = Follower(out MemoryStorage storage);
         ConfChangeV2 enter = new()

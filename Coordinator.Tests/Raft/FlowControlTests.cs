@@ -144,7 +144,7 @@ public sealed class FlowControlTests
     [Theory]
     [InlineData(SnapshotStatus.Finished, 6)]
     [InlineData(SnapshotStatus.Failed, 2)]
-    public void After_a_snapshot_report_probing_resumes_after_the_snapshot_or_at_the_previous_index(SnapshotStatus status, long next)
+    public void The_reported_result_of_a_snapshot_transfer_determines_the_index_at_which_probing_resumes(SnapshotStatus status, long next)
     {
         RaftGroup group = new(3);
         GroupPeer leader = WithPendingSnapshot(group);

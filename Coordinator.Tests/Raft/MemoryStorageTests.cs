@@ -139,8 +139,8 @@ public sealed class MemoryStorageTests
     public void Loading_keeps_the_log_entries_that_precede_the_snapshot(
         long firstStored, int count, long firstIndex, long lastIndex)
     {
-        // If stored entries precede the snapshot, the first one is not loaded. It only supplies the term that precedes
-        // the first loaded entry.
+        // If stored entries precede the snapshot, the oldest stored entry is not loaded. Only its term is kept, as the
+        // term before the first loaded entry.
         bool tail = count > 0 && firstStored <= 5;
         Snapshot snapshot = new(5, new Term(1), new ConfState(), default);
 

@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Raft;
 public sealed class PaperMembershipTests
 {
     [Fact]
-    public void A_commit_index_can_be_learned_from_any_peer_if_the_entry_matches()
+    public void A_follower_accepts_a_commit_index_from_any_peer_if_its_own_log_has_the_matching_entry()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -90,7 +90,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void Two_changes_in_one_proposal_count_as_two()
+    public void A_proposal_with_two_membership_changes_applies_only_the_first_change()
     {
         RaftGroup group = new(3);
         GroupPeer leader = group.Elect(1);
@@ -328,7 +328,7 @@ public sealed class PaperMembershipTests
     }
 
     [Fact]
-    public void A_smaller_quorum_immediately_commits_the_entries_that_it_already_has()
+    public void Removing_a_voter_immediately_commits_entries_that_a_majority_of_the_remaining_voters_has()
     {
         RaftGroup group = new(4);
         GroupPeer leader = group.Elect(1);
@@ -338,8 +338,8 @@ public sealed class PaperMembershipTests
         leader.Propose("x");
         group.Settle();
 
-        // Peers 1 and 2 have the entry. They are a majority of (1 2 3) but not of (1 2 3 4), so it commits when the
-        // change is applied.
+        // Peers 1 and 2 have the entry. They are a majority of (1 2 3) but not of (1 2 3 4), so the entry commits when
+        // the removal of peer 4 is applied.
         Assert.Equal(3, leader.Raft.CommitIndex);
     }
 

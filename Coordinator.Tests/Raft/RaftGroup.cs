@@ -55,8 +55,8 @@ internal sealed class RaftGroup
         [.. Enumerable.Range(first, count).Select(id => new PeerId(id))];
 
     /// <summary>
-    /// Starts a peer that is not a member yet. If it knows the initial voters, it can replay the log from the start.
-    /// Otherwise it needs a snapshot that includes it as a member.
+    /// Starts a peer that is not a member yet. If the peer knows the initial voters, it can replay the log from the
+    /// start. Otherwise, the peer needs a snapshot that lists it as a member.
     /// </summary>
     public GroupPeer AddNewcomer(int id, int knownVoters = 0) =>
         Add(id, [], new ConfState { Voters = Ids(1, knownVoters) });

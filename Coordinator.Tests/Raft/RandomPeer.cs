@@ -3,8 +3,9 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Raft;
 
 /// <summary>
-/// One peer of a <see cref="RandomCluster"/>, with asynchronous storage work that a crash can interrupt at any point.
-/// Only its storage survives a crash. Its state machine is the list of applied entries, which snapshots represent.
+/// One peer of a <see cref="RandomCluster"/>. The peer performs its storage work asynchronously, and a crash can
+/// interrupt that work at any point. Only the stored data survives a crash. The peer's state machine is the list of
+/// applied entries, and a snapshot represents that list.
 /// </summary>
 internal sealed class RandomPeer
 {
@@ -80,7 +81,8 @@ internal sealed class RandomPeer
                 continue;
             }
 
-            // A vote request reports the peer's log and term, so it must not be sent before they are durable.
+            // A vote request reports the peer's log position and term, so the request must not be sent before the log
+            // and term are durable.
             (message.Type == MessageType.Vote && writes ? afterWrite : now).Add(message);
         }
 

@@ -86,7 +86,7 @@ public sealed class ReadIndexTests
         raft.Step(vote.Responses[0]);
         if (voters > 1)
         {
-            raft.Step(Response(MessageType.VoteResp, 2, raft.Term));
+            raft.Step(Respond(MessageType.VoteResp, 2, raft.Term));
         }
 
         Assert.True(raft.IsLeader);
@@ -99,9 +99,9 @@ public sealed class ReadIndexTests
         raft.Step(write.Responses[0]);
         if (voters > 1)
         {
-            raft.Step(Response(MessageType.AppResp, 2, raft.Term) with { Index = 1 });
+            raft.Step(Respond(MessageType.AppResp, 2, raft.Term) with { Index = 1 });
             Message beat = raft.Ready().Messages.First(m => m.Type == MessageType.Heartbeat);
-            raft.Step(Response(MessageType.HeartbeatResp, 2, raft.Term) with { Context = beat.Context });
+            raft.Step(Respond(MessageType.HeartbeatResp, 2, raft.Term) with { Context = beat.Context });
         }
 
         Assert.Equal(1, Assert.Single(raft.Ready().ReadStates).Index);
@@ -242,6 +242,6 @@ public sealed class ReadIndexTests
 
     private static string Context(ReadState read) => Encoding.UTF8.GetString(read.Context.Span);
 
-    private static Message Response(MessageType type, int from, Term term) =>
+    private static Message Respond(MessageType type, int from, Term term) =>
         new() { Type = type, From = new PeerId(from), To = new PeerId(1), Term = term };
 }

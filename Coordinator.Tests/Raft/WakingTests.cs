@@ -6,7 +6,7 @@ namespace Coordinator.Tests.Raft;
 public sealed class WakingTests
 {
     [Fact]
-    public void Leader_is_idle_only_when_all_peers_have_every_entry_and_know_it_is_committed()
+    public void Leader_is_idle_only_when_all_peers_have_the_whole_log_and_the_latest_commit_index()
     {
         RaftGroup group = new(3, o => o with { CheckQuorum = true });
         RawNode leader = group.Elect(1).Raft;

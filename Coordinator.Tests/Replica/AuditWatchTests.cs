@@ -65,7 +65,7 @@ public sealed class AuditWatchTests
     }
 
     [Fact]
-    public void Watch_from_a_future_record_number_is_rejected_after_a_quorum_confirms_that_the_replica_is_current()
+    public void Watch_from_a_future_record_number_is_rejected_only_after_a_quorum_check()
     {
         SetPolicy(kept: 0);
         _peer.CatchUp();

@@ -5,13 +5,13 @@ using Coordinator.Replica;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that if an exception aborts a replica turn (one batch of inputs), the replica completes all pending
-/// requests and neither sends nor persists anything.
+/// Tests exceptions that abort a replica turn (the processing of one batch of inputs). After such an exception, the
+/// replica must complete all pending requests and must not send or persist anything.
 /// </summary>
 public sealed class BrokenTurnTests
 {
     [Fact]
-    public void Malformed_command_stops_the_replica_but_responses_that_were_already_computed_are_still_returned()
+    public void Replica_still_returns_computed_responses_when_a_malformed_command_stops_it()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         var query = new QueryTicket(new Query { GetLock = new GetLock { Name = "a" }, Serializable = true });

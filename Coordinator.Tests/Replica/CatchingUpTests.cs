@@ -8,20 +8,20 @@ public sealed class CatchingUpTests
     private static readonly PeerId Slow = new(3);
 
     /// <summary>
-    /// The leader must retain the log entries that follow a snapshot while it sends that snapshot. Otherwise, the
+    /// While the leader sends a snapshot, it must retain the log entries that follow the snapshot. Otherwise, the
     /// follower would receive one snapshot after another for as long as the write load is high.
     /// </summary>
     [Fact]
-    public void Leader_retains_the_log_after_a_snapshot_that_it_is_sending_even_if_many_writes_follow()
+    public void Leader_does_not_compact_entries_that_a_follower_needs_after_receiving_a_snapshot()
     {
         MachineUnderTest peer = Leader(new ReplicaOptions { SnapshotEntries = 50, TailEntries = 10 });
         // The slow follower's log is empty.
-        Response(peer, new Message { Type = MessageType.AppResp, Reject = true, Index = MachineUnderTest.FirstIndex - 1 });
+        Respond(peer, new Message { Type = MessageType.AppResp, Reject = true, Index = MachineUnderTest.FirstIndex - 1 });
         Snapshot sent = Assert.Single(peer.Sent, one => one.Message.Type == MessageType.Snap).Message.Snapshot!;
         Write(peer, 500);
         peer.Sent.Clear();
 
-        Response(peer, new Message { Type = MessageType.AppResp, Index = sent.Index });
+        Respond(peer, new Message { Type = MessageType.AppResp, Index = sent.Index });
 
         Assert.DoesNotContain(peer.Sent, one => one.Message.Type == MessageType.Snap);
         Message append = peer.Sent.First(one => one.To == Slow && one.Message.Type == MessageType.App).Message;
@@ -29,12 +29,12 @@ public sealed class CatchingUpTests
         Assert.False(append.Entries.IsEmpty);
 
         // After the follower catches up, the log shrinks to its usual length.
-        Response(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
+        Respond(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
         Write(peer, 100, andSlow: true);
         Assert.InRange(peer.Machine.Raft.LastIndex - peer.Machine.Raft.FirstIndex, 10, 80);
     }
 
-    private static void Response(MachineUnderTest peer, Message response) => peer.Receive(response with { From = Slow, Term = peer.Machine.Raft.Term });
+    private static void Respond(MachineUnderTest peer, Message response) => peer.Receive(response with { From = Slow, Term = peer.Machine.Raft.Term });
 
     private static void Write(MachineUnderTest peer, int count, bool andSlow = false)
     {
@@ -43,7 +43,7 @@ public sealed class CatchingUpTests
             peer.Turn(machine => machine.Submit(MachineUnderTest.Put("key")));
             Settle(peer);
             if (andSlow)
-                Response(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
+                Respond(peer, new Message { Type = MessageType.AppResp, Index = peer.Machine.Raft.LastIndex });
         }
     }
 

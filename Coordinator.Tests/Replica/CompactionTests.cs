@@ -35,7 +35,9 @@ public sealed class CompactionTests
         compacted,
         Compact(new ReplicaOptions { TailEntries = 80, CompactRowsPerWrite = rows, CompactBytesPerWrite = bytes * EntryBytes }));
 
-    /// <summary>Loads a peer and returns the index through which each of its writes compacts the log.</summary>
+    /// <summary>
+    /// Loads a peer and returns, for each storage write, the highest log index that the write compacts.
+    /// </summary>
     private static List<long> Compact(ReplicaOptions options)
     {
         Term term = new(1);

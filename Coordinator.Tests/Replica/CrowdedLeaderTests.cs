@@ -6,14 +6,16 @@ using Google.Protobuf;
 
 namespace Coordinator.Tests.Replica;
 
-/// <summary>Tests which commands a leader proposes first and which it still proposes under overload.</summary>
+/// <summary>
+/// Tests the order in which a leader proposes commands, and which commands an overloaded leader still accepts.
+/// </summary>
 public sealed class CrowdedLeaderTests
 {
     private static readonly ConfState Alone = new() { Voters = [new(1)] };
 
     /// <summary>
-    /// A session must not expire if its keep-alive arrived in time. That could happen if the leader first proposed
-    /// another entry with a later timestamp (safety rule 11).
+    /// A session must not expire if its keep-alive arrived in time. The session could expire if the leader proposed an
+    /// entry with a later timestamp before the keep-alive (safety rule 11).
     /// </summary>
     [Fact]
     public void Timely_keep_alive_is_proposed_before_any_timestamp_that_could_expire_its_session()

@@ -10,7 +10,7 @@ public sealed class EpochGateTests
     private static GatedItem Item() => new(null, new ReadRound(1, 0, []));
 
     [Fact]
-    public void An_epoch_read_that_began_before_an_item_was_added_to_the_gate_does_not_release_that_item()
+    public void An_epoch_read_does_not_release_items_that_were_queued_after_the_read_began()
     {
         _gate.ReadBegins(nowUs: 1);
         _gate.Add(Item());
@@ -22,7 +22,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_confirmed_write_releases_only_the_items_that_were_added_to_the_gate_before_it_began()
+    public void A_confirmed_write_releases_only_items_that_were_queued_before_the_write_began()
     {
         _gate.Add(Item());
         _gate.WriteBegins(nowUs: 1);
@@ -64,7 +64,7 @@ public sealed class EpochGateTests
     }
 
     [Fact]
-    public void A_full_gate_drops_its_oldest_items_and_an_epoch_read_still_releases_only_items_added_before_it()
+    public void A_full_epoch_gate_drops_its_oldest_items_without_releasing_newer_items_early()
     {
         for (int i = 0; i < 5_000; i++)
             _gate.Add(Item());

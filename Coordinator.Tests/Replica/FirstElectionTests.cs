@@ -17,7 +17,7 @@ public sealed class FirstElectionTests
     public FirstElectionTests() => _peer.Turn(machine => machine.LeaveElection(LeftElections * Options.ElectionTimeoutUs));
 
     [Fact]
-    public void Requests_votes_only_after_the_deferral_period_ends()
+    public void Replica_requests_votes_only_after_its_campaign_delay_ends()
     {
         Pass(LeftElections - 1);
         Assert.False(AsksForVotes());
@@ -26,7 +26,7 @@ public sealed class FirstElectionTests
     }
 
     [Fact]
-    public void Grants_votes_during_the_deferral_period()
+    public void Replica_grants_votes_while_it_delays_its_own_campaign()
     {
         _peer.Receive(new Message
         {
@@ -40,7 +40,7 @@ public sealed class FirstElectionTests
     }
 
     [Fact]
-    public void Explicit_campaign_requests_votes_immediately_and_again_after_a_timeout()
+    public void Replica_requests_votes_immediately_and_retries_when_a_campaign_is_started_explicitly()
     {
         _peer.Turn(machine => machine.Campaign());
         _peer.WriteAll();

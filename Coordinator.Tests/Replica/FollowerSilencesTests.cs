@@ -50,7 +50,7 @@ public sealed class FollowerSilencesTests
     }
 
     [Fact]
-    public void New_leader_measures_how_long_a_follower_is_unresponsive_from_the_start_of_its_term()
+    public void New_leader_measures_follower_unresponsiveness_from_the_start_of_the_new_term()
     {
         _silences.Check(Follower, null, 0);
         _silences.Reset();

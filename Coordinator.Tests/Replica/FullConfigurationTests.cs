@@ -24,12 +24,12 @@ public sealed class FullConfigurationTests
             Transaction = new Transaction { Else = { new ConfigOperation { Put = Put("b") } } },
         }).Error);
         // A retry still gets its original response, and other commands still work.
-        Assert.Equal((ErrorCode.Ok, 1), Response(Do(last)));
+        Assert.Equal((ErrorCode.Ok, 1), Respond(Do(last)));
         Assert.Equal(ErrorCode.Ok, Do(new Command { SessionId = session, RequestId = 2, AcquireLock = new AcquireLock { Name = "x" } }).Error);
 
         Assert.Equal(ErrorCode.Ok, Do(new Command { PutConfig = Put("a") }).Error);
         Assert.Equal(ErrorCode.Ok, Do(new Command { DeleteConfig = new DeleteConfig { Key = "a" } }).Error);
-        Assert.Equal((ErrorCode.Ok, 4), Response(Do(new Command { PutConfig = Put("b") })));
+        Assert.Equal((ErrorCode.Ok, 4), Respond(Do(new Command { PutConfig = Put("b") })));
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class FullConfigurationTests
     }
 
     [Fact]
-    public void Group_at_its_size_limit_does_not_reject_the_retry_of_an_acquire_request_that_is_still_queued()
+    public void Retry_of_a_queued_acquire_request_is_accepted_when_the_group_is_at_its_size_limit()
     {
         MachineUnderTest peer = new(new ConfState { Voters = [new(1)] }, new ReplicaOptions { StateBytesMax = 3000 });
         peer.Elect(voter: 0);
@@ -104,7 +104,7 @@ public sealed class FullConfigurationTests
         Assert.Equal(Outcome.Granted, Assert.Single(peer.Completed, completed => completed.Ticket == repeat).Response.Result.Outcome);
     }
 
-    private static (ErrorCode Error, long Revision) Response(CommandResult result) => (result.Error, result.Revision);
+    private static (ErrorCode Error, long Revision) Respond(CommandResult result) => (result.Error, result.Revision);
 
     private static PutConfig Put(string key) => new() { Key = key, Value = ByteString.CopyFrom(new byte[1000]) };
 

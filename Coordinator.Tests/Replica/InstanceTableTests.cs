@@ -4,8 +4,8 @@ using Coordinator.Replica.Instances;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests how the leader's silo tracks the application instances that watch settings, and when it reports that a rollout
-/// must be dropped.
+/// Tests how the leader's silo tracks the application instances that watch settings. Also tests when the silo reports
+/// that a rollout must be dropped.
 /// </summary>
 public sealed class InstanceTableTests
 {
@@ -32,7 +32,7 @@ public sealed class InstanceTableTests
     }
 
     [Fact]
-    public void Rollout_fails_when_an_instance_reports_a_problem_or_stops_reporting_during_the_trial_period()
+    public void Rollout_fails_when_an_instance_is_unhealthy_or_stops_reporting()
     {
         _table.Take(Report("well", new InstanceRelease { Id = "a", Key = "~releases/app/~release" }), term: 1, nowMs: 0);
         InstanceReports response =

@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests how jobs use the wall clock of the leader's silo. That clock only prevents a job run from starting before it
-/// is due, regardless of an application instance's clock.
+/// Tests how jobs use the wall clock of the leader's silo. The only purpose of that clock is to prevent a job run from
+/// starting early, even if an application instance's clock is wrong.
 /// </summary>
 public sealed class JobClockTests
 {
@@ -37,7 +37,7 @@ public sealed class JobClockTests
         CommandResult granted = Do(claim);
         Assert.Equal((Outcome.Granted, Start + 1), (granted.Outcome, Job().Run.StartedUnixMs));
 
-        // Simulate a retry after a lost response that reaches a new leader whose clock is behind.
+        // Simulate a retry after a lost response. The retry reaches a new leader whose clock is behind.
         _peer.UnixMs = Start - 1;
         Assert.Equal(granted.Token, Do(claim).Token);
 
@@ -55,7 +55,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void Warning_is_raised_when_a_job_was_registered_under_a_clock_that_was_far_ahead()
+    public void Job_registered_while_the_clock_was_far_ahead_causes_a_warning()
     {
         _peer.UnixMs = Start - 60_001;
         Do(new Command { SessionId = _session, PutJob = new PutJob { Name = "j", Schedule = "s" } });

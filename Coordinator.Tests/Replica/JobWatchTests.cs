@@ -46,7 +46,7 @@ public sealed class JobWatchTests
     }
 
     [Fact]
-    public void Job_changes_between_watch_requests_are_delivered_even_after_the_replica_installs_a_snapshot()
+    public void Job_watch_misses_no_changes_when_the_replica_installs_a_snapshot()
     {
         var position = new WatchPosition(Jobs(_a));
         WatchTicket first = _peer.Submit(position.Next());

@@ -33,7 +33,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void Idle_period_of_the_whole_group_counts_in_full()
+    public void Clock_advances_by_the_full_time_that_the_group_was_idle()
     {
         Start(1_000, nowUs: 0);
         _clock.Resume(nowUs: 60_000_000);
@@ -51,7 +51,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void Stops_when_an_append_has_waited_longer_than_an_election_timeout_for_a_quorum()
+    public void Clock_stops_when_an_append_is_unacknowledged_for_longer_than_an_election_timeout()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 400_000, quorumHeardUs: 400_000, oldestAppendUs: 0);
@@ -60,7 +60,7 @@ public sealed class LeaderClockTests
     }
 
     [Fact]
-    public void Never_makes_up_for_the_time_it_was_stopped()
+    public void Clock_does_not_catch_up_after_being_stopped()
     {
         Start(1_000, nowUs: 0);
         _clock.Advance(nowUs: 800_000, quorumHeardUs: 0, oldestAppendUs: null);
@@ -97,11 +97,11 @@ public sealed class LeaderClockTests
     }
 
     /// <summary>
-    /// A clock value heard from an earlier leader must be ignored if a later leader has written to the log. That later
-    /// leader might not have heard the value, so its renewals can have lower timestamps.
+    /// A clock value received from an earlier leader must be ignored if a later leader has written to the log. The
+    /// later leader might never have received that value, so the renewals that it wrote can have lower timestamps.
     /// </summary>
     [Fact]
-    public void Clock_value_heard_from_a_leader_is_used_only_if_the_log_ends_in_that_leaders_term()
+    public void Clock_value_from_an_earlier_leader_is_ignored_if_the_log_ends_in_a_later_term()
     {
         _clock.Hear(new Term(1), 5_000_000);
         _clock.Start(new Term(3), lastTerm: new Term(2), highestStampUs: 1_000, nowUs: 0);

@@ -4,8 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that a new leader writes the log time that it learned as a follower to the log, so that this time is not
-/// lost when its term ends.
+/// Verifies that a new leader writes a timestamp to the log. The timestamp records the log time that the leader learned
+/// as a follower, which would otherwise be lost when the leader's term ends.
 /// </summary>
 public sealed class LeadersFirstStampTests
 {
@@ -30,8 +30,8 @@ public sealed class LeadersFirstStampTests
     }
 
     /// <summary>
-    /// The new leader must continue from the time in the keep-alive. Otherwise, the next leader, which has applied that
-    /// keep-alive, would start with a log time that has advanced faster than real time.
+    /// The new leader's clock must continue from the timestamp of the keep-alive. Otherwise, the following leader would
+    /// apply that keep-alive and start at a later time, and log time would advance faster than real time.
     /// </summary>
     [Fact]
     public void New_leader_continues_from_an_unapplied_keep_alive_in_its_log()
@@ -45,11 +45,11 @@ public sealed class LeadersFirstStampTests
     }
 
     /// <summary>
-    /// A leader of an intermediate term had applied only the first entry and did not know about the first keep-alive.
-    /// It kept the session alive using its own clock, which showed an earlier time.
+    /// The leader of an intermediate term had applied only the first log entry and did not know about the first
+    /// keep-alive. That leader wrote the second keep-alive with its own clock, which showed an earlier time.
     /// </summary>
     [Fact]
-    public void New_leader_ignores_the_time_of_a_keep_alive_if_a_later_leader_started_at_an_earlier_time()
+    public void New_leader_continues_from_the_last_keep_alive_even_if_an_earlier_one_has_a_higher_timestamp()
     {
         const long LaterLeadersUs = HeardUs / 5;
         long[] stamps = StampsAfter(

@@ -13,7 +13,7 @@ public sealed class LeadersTimeOfDayTests
     [Theory]
     [InlineData(FeatureLevels.TimesOfDay - 1, 7)]
     [InlineData(FeatureLevels.TimesOfDay, 1_797_905_580_000)]
-    public void Leader_replaces_the_wall_clock_time_in_a_command_with_its_own_once_the_feature_level_allows_it(int level, long expected)
+    public void Leader_stamps_a_command_with_its_own_wall_clock_time_if_the_feature_level_supports_it(int level, long expected)
     {
         var peer = new MachineUnderTest(new() { Voters = [new(1)] }, featureLevel: level) { UnixMs = 1_797_905_580_000 };
         peer.Elect(voter: 0);

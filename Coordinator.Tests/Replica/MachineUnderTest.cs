@@ -157,16 +157,16 @@ internal sealed class MachineUnderTest
         WriteAll();
         if (voter != 0)
         {
-            Response(voter, MessageType.PreVoteResp, Machine.Raft.Term.Next);
+            Respond(voter, MessageType.PreVoteResp, Machine.Raft.Term.Next);
             WriteAll();
-            Response(voter, MessageType.VoteResp, Machine.Raft.Term);
+            Respond(voter, MessageType.VoteResp, Machine.Raft.Term);
         }
         Assert.True(Machine.IsLeader);
     }
 
     private PeerReport ReportOf(PeerId peer) => Reports.GetValueOrDefault(peer) ?? new PeerReport(FeatureLevels.Known, 0, 0);
 
-    private void Response(long voter, MessageType type, Term term) =>
+    private void Respond(long voter, MessageType type, Term term) =>
         Receive(new Message { Type = type, From = new PeerId(voter), Term = term });
 
     public static Guid StorageIdOf(PeerId peer) => new((int)peer.Value, 0, 0, new byte[8]);

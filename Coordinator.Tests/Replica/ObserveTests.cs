@@ -9,7 +9,7 @@ public sealed class ObserveTests
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void New_observer_receives_the_quorum_confirmed_state_even_for_a_vacant_election()
+    public void New_observer_of_an_election_without_a_leader_waits_for_quorum_confirmation()
     {
         WatchTicket ticket = _peer.Submit(Election(seen: null));
         Assert.True(_peer.Waits(ticket));
@@ -45,7 +45,7 @@ public sealed class ObserveTests
     }
 
     [Fact]
-    public void Leader_change_that_is_reverted_before_the_observer_is_served_may_be_skipped()
+    public void Observer_may_miss_a_leader_change_that_is_immediately_reverted()
     {
         long session = _peer.CreateSession();
         _peer.CatchUp();

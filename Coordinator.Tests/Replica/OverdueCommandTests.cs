@@ -57,7 +57,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public void Lock_wait_on_a_suspended_replica_fails_with_OutcomeUnknown_when_the_group_commits_without_it()
+    public void Lock_wait_fails_with_OutcomeUnknown_when_a_suspended_replica_misses_commits()
     {
         CommandTicket create = Submit(new Command { CreateSession = new CreateSession { TtlUs = 60_000_000 } });
         Acknowledge();
@@ -83,7 +83,7 @@ public sealed class OverdueCommandTests
     }
 
     [Fact]
-    public async Task Lock_that_is_granted_after_the_caller_got_OutcomeUnknown_is_released_if_the_caller_cannot_retry()
+    public async Task Late_grant_is_released_if_the_caller_received_OutcomeUnknown_and_cannot_retry()
     {
         var undone = new TaskCompletionSource<Command>(TaskCreationOptions.RunContinuationsAsynchronously);
         var waiter = new GrantWaiter(

@@ -43,7 +43,7 @@ public sealed class PeerChangeTests
     [Theory]
     [InlineData(true, ErrorCode.Ok)]
     [InlineData(false, ErrorCode.QuorumAtRisk)]
-    public void New_leader_delays_a_membership_change_until_a_voter_needed_for_the_new_quorum_responds(bool responses, ErrorCode outcome)
+    public void New_leader_delays_a_membership_change_until_a_required_voter_responds(bool responses, ErrorCode outcome)
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -93,7 +93,7 @@ public sealed class PeerChangeTests
     }
 
     [Fact]
-    public void New_peer_receives_a_snapshot_of_the_applied_state_that_includes_it_as_a_member()
+    public void New_peer_receives_a_snapshot_that_lists_it_as_a_member()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);

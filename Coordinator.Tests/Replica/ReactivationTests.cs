@@ -12,7 +12,7 @@ public sealed class ReactivationTests
     // later. Only a different committed entry at the same index proves that the command did not take effect (Raft
     // §5.4.2, figure 8).
     [Fact]
-    public void Command_missing_from_the_log_of_the_new_leader_has_an_unknown_outcome()
+    public void Command_has_an_unknown_outcome_if_it_is_missing_from_the_new_leaders_log()
     {
         var peer = new MachineUnderTest(MachineUnderTest.ThreeVoters);
         peer.Elect(voter: 2);
@@ -31,7 +31,7 @@ public sealed class ReactivationTests
     }
 
     [Fact]
-    public void Snapshot_stored_before_a_membership_change_is_sent_with_the_membership_it_contains()
+    public void Snapshot_from_before_a_membership_change_is_sent_with_the_old_membership()
     {
         var peer = new MachineUnderTest(new ConfState { Voters = [new(1)], Learners = [new(2)] });
         peer.Elect(voter: 0);

@@ -26,7 +26,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void Reads_are_served_once_the_quorum_and_storage_epoch_are_confirmed_and_the_read_index_is_applied()
+    public void Read_waits_for_the_quorum_the_storage_epoch_check_and_the_read_index()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;
@@ -41,7 +41,7 @@ public sealed class ReadRoundsTests
     }
 
     [Fact]
-    public void ReadIndex_round_that_times_out_is_retried_and_a_late_response_still_serves_its_reads()
+    public void Retried_ReadIndex_round_accepts_a_late_response()
     {
         QueryTicket ticket = Add();
         ReadRound round = _rounds.TryBegin(0)!;

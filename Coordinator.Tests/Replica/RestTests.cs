@@ -21,12 +21,12 @@ public sealed class RestTests
     {
         Scene scene = Scene.OfLeader();
         scene.Tick(until: () => scene.Asks);
-        scene.Response(Two, rests: true);
+        scene.Respond(Two, rests: true);
         Assert.False(scene.Machine.IsQuiesced);
-        scene.Response(Three, rests: false);
+        scene.Respond(Three, rests: false);
         Assert.False(scene.Machine.IsQuiesced);
 
-        scene.Response(Three, rests: true);
+        scene.Respond(Three, rests: true);
         Assert.True(scene.Machine.IsQuiesced);
         Assert.True(scene.Machine.GetStatus() is { IsQuiesced: true, IsReady: true });
         scene.Peer.Turn(afterUs: AsleepUs);
@@ -153,7 +153,7 @@ public sealed class RestTests
     }
 
     [Fact]
-    public void Follower_does_not_quiesce_with_a_different_commit_index_or_a_pending_request()
+    public void Follower_does_not_quiesce_if_its_commit_index_differs_or_a_request_is_pending()
     {
         MachineUnderTest peer = FollowerOfThree();
         peer.Receive(Heartbeat(peer, peer.Machine.Raft.CommitIndex - 1), atRest: true);
@@ -319,8 +319,8 @@ public sealed class RestTests
         public void WaitForQuiescence()
         {
             Tick(until: () => Asks);
-            Response(Two, rests: true);
-            Response(Three, rests: true);
+            Respond(Two, rests: true);
+            Respond(Three, rests: true);
             Assert.True(Machine.IsQuiesced);
             Peer.Sent.Clear();
         }
@@ -338,7 +338,7 @@ public sealed class RestTests
             Tick(ticks: 3);
         }
 
-        public void Response(PeerId from, bool rests) => Peer.Receive(
+        public void Respond(PeerId from, bool rests) => Peer.Receive(
             new Message { Type = MessageType.HeartbeatResp, From = from, Term = Machine.Raft.Term }, atRest: rests);
 
         public void Tick(Func<bool> until)
@@ -369,7 +369,7 @@ public sealed class RestTests
         {
             if (Machine.Raft.GetStatus().Progress.FirstOrDefault(progress => progress.Peer == from).Match < Machine.Raft.LastIndex && from != Lagging)
                 Peer.Receive(new Message { Type = MessageType.AppResp, From = from, Term = Machine.Raft.Term, Index = Machine.Raft.LastIndex });
-            Response(from, rests: false);
+            Respond(from, rests: false);
             Peer.WriteAll();
         }
     }

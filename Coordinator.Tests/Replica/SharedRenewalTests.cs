@@ -6,8 +6,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Verifies that lease renewals that the replica processes in one step share one log entry, and that callers receive
-/// the same responses as for separate entries.
+/// Verifies that the replica batches the lease renewals of one processing step into a single log entry. Callers must
+/// receive the same responses as without batching.
 /// </summary>
 public sealed class SharedRenewalTests
 {

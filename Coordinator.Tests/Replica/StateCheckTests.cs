@@ -115,8 +115,8 @@ public sealed class StateCheckTests
     }
 
     /// <summary>
-    /// Runs two state hash comparisons. The other peers report their hashes for the first, and the log entry of the
-    /// second records the hash that the majority reported.
+    /// Runs two state hash comparisons. In the first comparison, the other peers report their hashes. The log entry for
+    /// the second comparison then records the hash that the majority reported.
     /// </summary>
     private static void CheckAgainst(MachineUnderTest peer, Func<long, ulong, PeerReport> report, long[]? voters = null)
     {

@@ -7,8 +7,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// Tests each clause of safety rule 4: before a newly activated peer participates, it checks its storage for a rollback
-/// by comparing it with what the other peers have seen.
+/// Tests each clause of safety rule 4. Before a newly activated peer participates, it must check whether its storage
+/// was rolled back. The peer compares its storage with the writes that the other peers have seen.
 /// </summary>
 public sealed class StorageComparisonTests
 {
@@ -21,22 +21,22 @@ public sealed class StorageComparisonTests
     private static readonly ReplicaOptions Options = new();
 
     [Fact]
-    public void Activation_queries_all_other_peers_and_sends_nothing_else_until_they_respond()
+    public void Starting_peer_sends_only_storage_queries_until_the_other_peers_respond()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
         Assert.Equal([(2L, MessageType.StorageQuestion), (3L, MessageType.StorageQuestion)], Sent(peer));
         Ask(peer, 2, MessageType.PreVote);
-        Response(peer, 2, StoredEpoch - 1, StoredWrite);
+        Respond(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
-        Response(peer, 3, 0, 0);
+        Respond(peer, 3, 0, 0);
         Assert.Equal(ServiceState.Comparing, peer.Machine.Service);
         StorageWitness record = Assert.IsType<StorageWitness>(peer.Effects.RecordWitness);
         Assert.Equal(new StorageWitness(Mark(StoredEpoch, StoredWrite), Now), record);
         Assert.DoesNotContain(Sent(peer), sent => sent.Type != MessageType.StorageQuestion);
 
-        // Once its epoch is in the durability marker file, the peer participates and processes the messages that
-        // arrived in the meantime.
+        // After the peer's storage epoch is written to the durability marker file, the peer joins the group's work and
+        // processes the messages that arrived in the meantime.
         peer.Turn(machine => machine.WitnessRecorded(record.Mark));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.WriteAll();
@@ -69,11 +69,11 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void A_lost_write_that_another_peer_has_seen_quarantines_the_peer_even_after_a_restart()
+    public void Peer_that_lost_a_write_seen_by_another_peer_stays_quarantined_after_a_restart()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Response(peer, 2, StoredEpoch, StoredWrite + 1);
+        Respond(peer, 2, StoredEpoch, StoredWrite + 1);
         AssertWentBack(peer, "peer 2 has seen write 101");
         Assert.NotNull(peer.Effects.RecordWitness?.Verdict);
 
@@ -94,11 +94,11 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void With_a_matching_marker_a_majority_is_sufficient_after_an_election_timeout()
+    public void Peer_with_a_matching_durability_marker_needs_only_a_majority_after_an_election_timeout()
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Response(peer, 3, 0, 0);
+        Respond(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
         Assert.Null(peer.Effects.RecordWitness);
         peer.Turn(afterUs: Options.ElectionTimeoutUs / 2);
@@ -116,16 +116,16 @@ public sealed class StorageComparisonTests
 
     [Theory]
     [MemberData(nameof(NotVouching))]
-    public void Without_a_matching_marker_the_peer_waits_for_all_voters_but_does_not_assume_a_rollback(StorageWitness? file)
+    public void Peer_without_a_matching_durability_marker_waits_for_all_voters(StorageWitness? file)
     {
         MachineUnderTest peer = Activated(file);
         peer.Turn();
-        Response(peer, 3, 0, 0);
+        Respond(peer, 3, 0, 0);
         for (int i = 0; i < 20; i++)
             peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Null(peer.Effects.RecordWitness);
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 2.", peer.Machine.Detail);
-        Response(peer, 2, StoredEpoch - 1, StoredWrite);
+        Respond(peer, 2, StoredEpoch - 1, StoredWrite);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -134,8 +134,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated((StorageWitness?)null);
         peer.Turn();
-        // Peer 3 left and peer 4 joined after the state that is stored here.
-        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
+        // After this peer last stored its state, peer 3 left the group and peer 4 joined.
+        Respond(peer, 2, 0, 0, MachineUnderTest.FirstIndex + 50, 1, 2, 4);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((4L, MessageType.StorageQuestion), Sent(peer));
         Assert.Equal("The peer is waiting for other peers to verify its storage: peer 4.", peer.Machine.Detail);
@@ -144,12 +144,12 @@ public sealed class StorageComparisonTests
     [Theory]
     [InlineData(StoredEpoch, ServiceState.Quarantined)]
     [InlineData(StoredEpoch + 4, ServiceState.Stopped)]
-    public void Stored_epoch_decides_whether_a_reported_later_activation_is_a_rollback_or_a_takeover(long inRow, ServiceState expected)
+    public void Peer_reads_its_stored_epoch_to_distinguish_a_rollback_from_a_takeover(long inRow, ServiceState expected)
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Response(peer, 2, StoredEpoch + 4, StoredWrite);
-        Response(peer, 3, 0, 0);
+        Respond(peer, 2, StoredEpoch + 4, StoredWrite);
+        Respond(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
         // The database may be temporarily unavailable.
         peer.Turn(machine => machine.EpochUnavailable(StoredEpoch));
@@ -163,19 +163,19 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Activated(File());
         peer.Turn();
-        Response(peer, 3, 0, 0);
+        Respond(peer, 3, 0, 0);
         peer.Turn(afterUs: Options.ElectionTimeoutUs);
         peer.Turn(machine => machine.WitnessRecorded(Mark(StoredEpoch, StoredWrite)));
         Assert.Equal(ServiceState.Running, peer.Machine.Service);
         peer.Sent.Clear();
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Contains((2L, MessageType.StorageQuestion), Sent(peer));
-        Response(peer, 2, StoredEpoch, StoredWrite + 40);
+        Respond(peer, 2, StoredEpoch, StoredWrite + 40);
         AssertWentBack(peer, "peer 2 has seen write 140");
     }
 
     [Fact]
-    public void A_peer_with_blank_storage_queries_the_first_peer_that_contacts_it_and_then_all_voters()
+    public void Peer_with_blank_storage_learns_the_voters_from_the_first_peer_that_contacts_it()
     {
         MachineUnderTest peer = Blank();
         peer.Turn(afterUs: 10 * Options.ElectionTimeoutUs);
@@ -184,10 +184,10 @@ public sealed class StorageComparisonTests
 
         Ask(peer, 2, MessageType.Heartbeat, afterUs: Options.ElectionTimeoutUs);
         Assert.Equal([(2L, MessageType.StorageQuestion)], Sent(peer));
-        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Respond(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.Equal((3L, MessageType.StorageQuestion), Sent(peer)[^1]);
         Assert.Null(peer.Effects.RecordWitness);
-        Response(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Respond(peer, 3, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
         Assert.NotNull(peer.Effects.RecordWitness);
     }
 
@@ -196,8 +196,8 @@ public sealed class StorageComparisonTests
     {
         MachineUnderTest peer = Blank();
         Ask(peer, 2, MessageType.Heartbeat);
-        Response(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
-        Response(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
+        Respond(peer, 2, 0, 0, MachineUnderTest.FirstIndex, 2, 3);
+        Respond(peer, 3, StoredEpoch - 1, StoredWrite + 1, MachineUnderTest.FirstIndex, 2, 3);
         AssertWentBack(peer, "peer 3 has seen write 101");
     }
 
@@ -207,7 +207,7 @@ public sealed class StorageComparisonTests
         MachineUnderTest peer = Activated(File());
         peer.Turn();
         peer.Turn(machine => machine.Receive(RespondFrom(peer, 2, 0, 0) with { ReceiverEpoch = StoredEpoch - 1 }));
-        Response(peer, 3, 0, 0);
+        Respond(peer, 3, 0, 0);
         Assert.Null(peer.Effects.RecordWitness);
     }
 
@@ -227,7 +227,7 @@ public sealed class StorageComparisonTests
     }
 
     [Fact]
-    public void Storage_positions_of_other_peers_are_stored_once_and_an_idle_group_then_writes_nothing()
+    public void Unchanged_storage_position_of_another_peer_is_stored_only_once()
     {
         MachineUnderTest peer = new(MachineUnderTest.ThreeVoters);
         Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9);
@@ -237,7 +237,8 @@ public sealed class StorageComparisonTests
         peer.Turn(machine => machine.WriteEnded(write.Epoch, WriteOutcome.Committed));
         for (int i = 0; i < 50; i++)
             Ask(peer, 2, MessageType.Heartbeat, epoch: 3, promised: 9, afterUs: Options.LazyCommitUs / 4);
-        // No other peer depends on this write, so it does not cause the other peers to write either.
+        // No other peer depends on the write that stored the position, so that write triggers no further writes on the
+        // other peers.
         Assert.Null(peer.TakeWrite());
         Assert.Equal(0, peer.Sent[^1].PromisedWriteSeq);
     }
@@ -245,7 +246,8 @@ public sealed class StorageComparisonTests
     private static StorageMark Mark(long epoch, long writeSeq) => new(MachineUnderTest.StorageIdOf(Self), epoch, writeSeq);
 
     /// <summary>
-    /// Creates a durability marker from the previous activation that records an earlier write than the latest one.
+    /// Creates a durability marker from the peer's previous activation. The marker records a write that is older than
+    /// the peer's latest write.
     /// </summary>
     private static StorageWitness File() => new(Mark(StoredEpoch - 1, StoredWrite - 10), Then);
 
@@ -289,7 +291,7 @@ public sealed class StorageComparisonTests
             { Epoch = epoch, PromisedWriteSeq = promised }),
             afterUs);
 
-    private static void Response(
+    private static void Respond(
         MachineUnderTest peer, long from, long epoch, long writeSeq, long appliedIndex = MachineUnderTest.FirstIndex - 1, params long[] voters) =>
         peer.Turn(machine => machine.Receive(RespondFrom(peer, from, epoch, writeSeq, appliedIndex, voters)));
 

@@ -9,7 +9,7 @@ public sealed class WatchTests
     private readonly WatchedPeer _peer = new();
 
     [Fact]
-    public void Watch_from_the_current_revision_gets_that_revision_from_a_quorum()
+    public void Watch_without_a_start_revision_starts_at_the_revision_confirmed_by_a_quorum()
     {
         _peer.Put("a");
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("a", from: 0));
@@ -158,7 +158,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Waiting_watch_receives_events_that_are_compacted_immediately()
+    public void Waiting_watch_receives_events_even_if_they_are_compacted_immediately()
     {
         // Exceed the history size limit, first with many revisions that are applied together and then with a single
         // revision.
@@ -216,7 +216,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Watch_loses_no_events_if_an_installed_snapshot_is_compacted_below_its_position()
+    public void Watch_loses_no_events_if_an_installed_snapshot_lacks_only_earlier_revisions()
     {
         WatchTicket ticket = _peer.Submit(WatchedPeer.Key("b", from: 1));
         _peer.Put("a");
@@ -344,7 +344,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void A_watch_reports_a_rollback_if_the_client_has_seen_a_log_index_that_the_group_lacks()
+    public void A_watch_reports_a_rollback_if_the_client_has_seen_an_index_beyond_the_end_of_the_log()
     {
         Watch watch = WatchedPeer.Key("a", from: 1);
         watch.SeenIndex = _peer.Group.AppliedIndex + 1;
@@ -356,6 +356,6 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public void Replica_also_rejects_an_invalid_watch() =>
+    public void Replica_rejects_a_watch_with_an_invalid_key() =>
         Assert.Equal(ErrorCode.InvalidName, _peer.PageOf(_peer.Submit(WatchedPeer.Key("", from: 1))).Error);
 }

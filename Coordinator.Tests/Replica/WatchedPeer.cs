@@ -8,8 +8,8 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Replica;
 
 /// <summary>
-/// A follower for testing watches. The group commits entries without it, and the test decides when the follower
-/// receives them as entries or as a snapshot.
+/// A follower for testing watches. The group commits log entries without this follower. The test decides when the
+/// follower catches up, and whether it receives log entries or a snapshot.
 /// </summary>
 internal sealed class WatchedPeer
 {

@@ -7,8 +7,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// A minimal in-memory group for testing the requests and responses of the client interfaces. A request to acquire a
-/// held lock waits until its caller abandons it, or fails immediately if it has no wait time.
+/// A minimal in-memory Raft group for testing the requests and responses of the client interfaces. If a lock is held,
+/// an acquire request waits until the caller abandons the request. An acquire request without a wait time fails
+/// immediately instead.
 /// </summary>
 internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 {
@@ -58,15 +59,16 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public override bool HasReplica => true;
 
-    /// <summary>The silos that the status lists. The first peer is on the first silo.</summary>
+    /// <summary>The silos to report in the group status. The first peer runs on the first silo.</summary>
     public IReadOnlyList<SiloStatus> Silos { get; set; } = [];
 
     /// <summary>
-    /// The number of tolerated failures that the status reports, or <see langword="null"/> if it is unknown.
+    /// The number of tolerated failures to report in the group status, or <see langword="null"/> if the number is
+    /// unknown.
     /// </summary>
     public int? Survives { get; set; }
 
-    /// <summary>The time at which the grace period after a restore ends, as the status reports it.</summary>
+    /// <summary>The end time of the grace period after a restore, as reported in the group status.</summary>
     public DateTimeOffset? HeldBackUntil { get; set; }
 
     /// <summary>

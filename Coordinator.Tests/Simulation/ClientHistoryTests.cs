@@ -5,14 +5,14 @@ using Coordinator.Simulation.Running;
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// Tests that the histories of client requests and responses are enough to detect these planted bugs. All of the
-/// simulator's internal invariants are disabled, so only the linearizability check can find them.
+/// Tests that the histories of client requests and responses are enough to detect deliberately planted bugs. All of the
+/// simulator's internal invariants are disabled, so only the linearizability check can find the bugs.
 /// </summary>
 public sealed class ClientHistoryTests
 {
     /// <summary>
-    /// The maximum number of seeds to search for a bug. It is far higher than currently needed, because any code change
-    /// alters which seeds expose a bug.
+    /// The maximum number of seeds to try when searching for a bug. The limit is far higher than currently needed,
+    /// because any code change alters which seeds expose a bug.
     /// </summary>
     private const long MaxSeeds = 300;
 

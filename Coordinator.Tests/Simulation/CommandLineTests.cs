@@ -79,7 +79,7 @@ public sealed class CommandLineTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public void A_run_restricted_to_some_faults_and_clients_contains_only_those()
+    public void A_run_includes_only_the_faults_and_clients_that_the_options_select()
     {
         using var output = new StringWriter();
         Assert.Equal(0, CommandLine.Run(["--seed", "1", "--faults", "2", "--clients", "1", "--calm", "--trace"], output, TextWriter.Null));

@@ -4,15 +4,15 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Simulation;
 
 /// <summary>
-/// Tests that the simulator detects every deliberately planted bug, through one of the invariants that the bug's
-/// description file lists.
+/// Tests that the simulator detects every deliberately planted bug. Each bug must violate one of the invariants that
+/// are listed in the bug's description file.
 /// </summary>
 [Collection(PlantedBugRuns.Name)]
 public sealed class PlantedBugTests(ITestOutputHelper output)
 {
     /// <summary>
-    /// The number of seeds to search if a code change means that the seed in the bug's description file no longer
-    /// exposes the bug. Nearly every bug appears within this many seeds.
+    /// The number of seeds to try if the seed in a bug's description file no longer exposes the bug after a code
+    /// change. Nearly every bug appears within this many seeds.
     /// </summary>
     private const long MaxSeeds = 50;
 
@@ -23,9 +23,10 @@ public sealed class PlantedBugTests(ITestOutputHelper output)
     private static readonly string[] Everyday = ["a peer votes for an outdated log", "a write is acknowledged before it is durable"];
 
     /// <summary>
-    /// Planted bugs that these tests skip because they appear in only one of hundreds or thousands of seeds. Most need
-    /// a database to be rolled back while only one durability marker remains, which is rare. The simulator's
-    /// <c>--bugs</c> command searches for them, and StorageComparisonTests covers each rollback rule individually.
+    /// Planted bugs that these tests skip, because only one seed in hundreds or thousands exposes them. Most of these
+    /// bugs require a rare situation, in which a database is rolled back while only one durability marker remains. The
+    /// simulator's <c>--bugs</c> command searches for these bugs, and StorageComparisonTests covers each rollback rule
+    /// individually.
     /// </summary>
     private static readonly string[] Rare =
     [

@@ -28,8 +28,8 @@ public sealed class SeedTests
     private static readonly FaultKind[] RareFaults = [FaultKind.DatabaseEmptied, FaultKind.DatabaseRolledBack, FaultKind.RowAltered];
 
     /// <summary>
-    /// The simulation events that must each occur at least once, to show that the few seeds of the regular test run
-    /// actually exercise rollouts.
+    /// The simulation events that must each occur at least once. These events show that the regular test run exercises
+    /// settings rollouts even though it uses few seeds.
     /// </summary>
     private static readonly Happening[] OfEachRelease =
         [Happening.ReleasedToAll, Happening.ReleasePutOut, Happening.ReleasePublished, Happening.ReleaseDropped, Happening.InstanceHadRelease];
@@ -39,7 +39,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Simulated_clusters_keep_all_invariants_over_more_seeds_that_cover_every_common_fault()
+    public void Simulated_clusters_keep_all_invariants_in_a_longer_run_that_covers_every_common_fault()
     {
         Happenings total = RunAll(First, Count);
         Assert.Empty(total.Missing().Except(Rare));
@@ -53,7 +53,7 @@ public sealed class SeedTests
         Assert.All(TestSeeds.OfToday(first: 0, count: 20), seed => Run((ulong)seed));
 
     [Fact]
-    public void Each_instance_always_has_one_complete_settings_version_that_was_rolled_out_to_it()
+    public void Each_application_instance_always_has_a_complete_version_of_the_rolled_out_settings()
     {
         Happenings total = RunAll(ReleaseWorkload.FirstSeed, EverydayReleasesCount);
         Assert.DoesNotContain(0, OfEachRelease.Select(happening => total[happening]));
@@ -106,8 +106,8 @@ public sealed class SeedTests
     }
 
     /// <summary>
-    /// In this seed, a voter is paused until ten seconds after the time at which the simulator is supposed to end all
-    /// faults.
+    /// With this seed, the simulator pauses a voter. The pause is scheduled to last ten seconds beyond the time at
+    /// which all faults must end.
     /// </summary>
     [Fact]
     public void A_paused_voter_resumes_when_the_simulator_ends_all_faults() => SimulationRun.Run(208, PlantedBug.None);

@@ -88,7 +88,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void Activation_waits_for_the_row_lock_and_sees_the_write_that_held_it()
+    public void Activation_waits_for_a_write_in_progress_and_then_sees_the_written_entries()
     {
         Activate();
         WriteOutcome? outcome = null;
@@ -126,7 +126,7 @@ public sealed class SimulatedDatabaseTests
     }
 
     [Fact]
-    public void Second_vote_in_a_term_and_truncation_below_the_commit_index_violate_invariants()
+    public void Voting_twice_in_a_term_or_truncating_committed_entries_violates_an_invariant()
     {
         Activate();
         Assert.Equal(WriteOutcome.Committed, Write(Entries(1, 1, 11) with { HardState = new HardState(new Term(2), new PeerId(2), 11) }));

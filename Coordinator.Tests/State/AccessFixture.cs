@@ -5,9 +5,10 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// A test fixture that consists of a Raft group with an access policy. It has two variants: in one, the operator has
-/// created a resource of every kind under every test name, and in the other, no resources exist. Both variants have the
-/// same log length, and each user that is allowed to open a session has the same session ID in both.
+/// A test fixture that consists of a Raft group with an access policy. The fixture has two variants. In the first
+/// variant, the operator has created a resource of every kind under every test name. In the second variant, no
+/// resources exist. Both variants have the same log length and assign the same session ID to each user that is allowed
+/// to open a session.
 /// </summary>
 internal sealed class AccessFixture
 {

@@ -64,7 +64,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(true, ErrorCode.InvalidRequest)]
     [InlineData(false, ErrorCode.Ok)]
-    public void Caller_cannot_disable_the_policy_if_it_could_not_enable_it_again(bool operatorsAdminister, ErrorCode expected)
+    public void Caller_cannot_disable_the_policy_without_permission_to_enable_the_policy_again(bool operatorsAdminister, ErrorCode expected)
     {
         Identity admitted = new() { Name = "shop", Admitted = true };
         Group group = new(StateSettings.Default with { OperatorsAdminister = operatorsAdminister });
@@ -89,7 +89,7 @@ public sealed class AccessTests
     [Theory]
     [InlineData(FeatureLevels.OperatorsToldApart, "operator (by name alone)")]
     [InlineData(FeatureLevels.OperatorsToldApart - 1, "operator")]
-    public void Audit_log_distinguishes_the_operator_from_a_caller_that_is_only_named_operator(int level, string expected)
+    public void Audit_log_distinguishes_the_real_operator_from_a_user_with_the_name_operator(int level, string expected)
     {
         Group group = new(CoordinationState.Create(StateSettings.Default, Group.Membership(), 1, new Term(1), featureLevel: level));
         AccessPolicy policy = new()
@@ -409,7 +409,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Policy_change_checks_a_session_or_lease_against_the_most_recent_user_groups_of_its_owner()
+    public void Policy_change_uses_the_latest_user_groups_of_a_session_or_lease_owner()
     {
         SetPolicy(Grant("", Permission.Hold));
         Identity early = new() { Name = "shop", Groups = { "services" } }, late = new() { Name = "shop", Groups = { "shops" } };
@@ -427,7 +427,7 @@ public sealed class AccessTests
     }
 
     [Fact]
-    public void Operator_session_cannot_be_used_by_a_caller_that_is_only_named_operator()
+    public void User_with_the_name_operator_cannot_use_the_session_of_the_real_operator()
     {
         SetPolicy(Grant("", Permission.Hold), identities: ["operator"]);
         long session = CreateSession(Operator);
@@ -451,8 +451,8 @@ public sealed class AccessTests
     }
 
     /// <summary>
-    /// A snapshot from an earlier version has no lease owners. A replica that applies the acquire request at that
-    /// feature level must not record an owner either, or the replicas' states would differ.
+    /// A snapshot from an earlier version has no lease owners. At the feature level of that version, a replica that
+    /// applies the acquire request must not record an owner either. Otherwise, the replicas' states would differ.
     /// </summary>
     [Fact]
     public void Lease_acquired_before_the_access_control_feature_level_has_no_owner_on_any_replica()
@@ -470,8 +470,8 @@ public sealed class AccessTests
     }
 
     /// <summary>
-    /// An earlier version ignores a command's identity as an unknown field, even if it is invalid. At that feature
-    /// level, the current version must therefore accept the command too.
+    /// A version without access control ignores a command's identity as an unknown field, even if the identity is
+    /// invalid. At the feature level of that version, the current version must therefore accept the command too.
     /// </summary>
     [Fact]
     public void Identity_is_not_validated_below_the_access_control_feature_level()

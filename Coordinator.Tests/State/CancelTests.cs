@@ -24,7 +24,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Cancel_ends_the_wait_and_a_repeat_of_the_acquire_request_is_reported_as_canceled()
+    public void Canceled_acquire_request_stays_canceled_when_it_is_retried()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -112,7 +112,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Request_id_canceled_before_it_arrived_cannot_be_used_for_another_operation()
+    public void Request_id_cannot_be_reused_after_a_cancel_that_arrived_before_the_request()
     {
         _group.Cancel(_b, target: 1);
 
@@ -197,7 +197,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Wait_can_be_canceled_even_if_its_request_id_is_below_AnsweredBelow()
+    public void Wait_can_be_canceled_even_after_the_client_has_acknowledged_its_request_id()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
@@ -272,7 +272,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Releasing_the_write_acquisition_of_a_reentrant_lock_leaves_the_lock_shared_for_its_read_acquisition()
+    public void Reentrant_lock_stays_held_as_a_read_lock_after_its_write_acquisition_is_released()
     {
         long token = _group.Lock("x")!.Holders[0].Token;
         _group.Acquire(_a, new AcquireLock { Name = "x", Shared = true, Reentrant = true }, request: 2);
@@ -300,7 +300,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Upgraded_lock_stays_exclusive_when_a_different_reentrant_read_acquisition_is_released()
+    public void Upgraded_reentrant_lock_stays_exclusive_when_its_other_read_acquisition_is_released()
     {
         var again = new AcquireLock { Name = "y", Shared = true, Reentrant = true };
         _group.Acquire(_a, Group.Shared("y"), request: 2);
@@ -315,7 +315,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Another_session_gets_the_upgradeable_lock_when_only_a_plain_read_acquisition_remains()
+    public void Releasing_the_upgradeable_acquisition_of_a_reentrant_lock_lets_another_session_get_the_upgradeable_lock()
     {
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Upgrade = true, Upgradeable = true }, request: 2);
         _group.Acquire(_a, new AcquireLock { Name = "y", Shared = true, Reentrant = true }, request: 3);
@@ -343,7 +343,7 @@ public sealed class CancelTests
     }
 
     [Fact]
-    public void Negative_upgraded_request_id_does_not_make_the_snapshot_unreadable()
+    public void Snapshot_stays_readable_after_a_request_with_a_negative_UpgradedRequestId()
     {
         _group.Acquire(_a, new AcquireLock { Name = "y", UpgradedRequestId = -1 }, request: 2);
         _group.Acquire(_b, Group.Shared("z"), request: 2);

@@ -4,9 +4,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Generates random commands from a few clients on a few resource names, so that the commands conflict. They include
-/// repeated requests, reused and stale request ids, cancels before and after their acquire requests, ended sessions and
-/// malformed names.
+/// Generates random commands from a few clients on a few resource names, so that the commands conflict. The commands
+/// include repeated requests, reused and stale request ids, ended sessions and malformed names. A cancel can arrive
+/// before or after the acquire request that it targets.
 /// </summary>
 internal sealed class CommandSource(Random random)
 {

@@ -50,7 +50,7 @@ public sealed class ContentsHashTests
     }
 
     [Fact]
-    public void Work_to_hash_or_freeze_the_state_does_not_grow_with_the_number_of_audit_records_or_past_grants()
+    public void Cost_of_hashing_or_freezing_the_state_is_independent_of_the_audit_log_and_grant_history_sizes()
     {
         var group = new Group();
         long session = group.Create();

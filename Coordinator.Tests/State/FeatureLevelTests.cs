@@ -120,7 +120,7 @@ public sealed class FeatureLevelTests
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
-    public void A_feature_level_below_the_first_is_rejected(int level)
+    public void A_feature_level_below_the_lowest_valid_level_is_rejected(int level)
     {
         Group.IsRejected(AtLevel(FeatureLevels.First).Apply(Raise(level)), ErrorCode.InvalidRequest);
         Assert.Throws<ArgumentOutOfRangeException>(() => AtLevel(level));

@@ -102,15 +102,15 @@ internal sealed class Group(CoordinationState state)
     public ApplyResult Advance(long stamp) => Apply(new Command { AdvanceTime = new AdvanceTime() }, stamp);
 
     public ApplyResult Acquire(
-        long session, string name, long wait = 0, long request = 0, long responded = 0, long stamp = 0) =>
-        Apply(AcquireCommand(session, name, wait, request, responded), stamp);
+        long session, string name, long wait = 0, long request = 0, long answeredBelow = 0, long stamp = 0) =>
+        Apply(AcquireCommand(session, name, wait, request, answeredBelow), stamp);
 
     public static Command AcquireCommand(
-        long session, string name, long wait = 0, long request = 0, long responded = 0) => new()
+        long session, string name, long wait = 0, long request = 0, long answeredBelow = 0) => new()
         {
             SessionId = session,
             RequestId = request,
-            AnsweredBelow = responded,
+            AnsweredBelow = answeredBelow,
             AcquireLock = new AcquireLock { Name = name, WaitUs = wait, Label = "label" },
         };
 
@@ -132,25 +132,25 @@ internal sealed class Group(CoordinationState state)
         return response.Error == ErrorCode.LockNotFound ? null : Assert.Single(response.Locks);
     }
 
-    public ApplyResult Release(long session, string name, long token = 0, long request = 0, long responded = 0, long stamp = 0) =>
+    public ApplyResult Release(long session, string name, long token = 0, long request = 0, long answeredBelow = 0, long stamp = 0) =>
         Apply(
             new Command
             {
                 SessionId = session,
                 RequestId = request,
-                AnsweredBelow = responded,
+                AnsweredBelow = answeredBelow,
                 ReleaseLock = new ReleaseLock { Name = name, Token = token },
             },
             stamp);
 
     public ApplyResult Cancel(
-        long session, long target, bool release = false, long request = 0, long responded = 0, long stamp = 0) =>
+        long session, long target, bool release = false, long request = 0, long answeredBelow = 0, long stamp = 0) =>
         Apply(
             new Command
             {
                 SessionId = session,
                 RequestId = request,
-                AnsweredBelow = responded,
+                AnsweredBelow = answeredBelow,
                 CancelWait = new CancelWait { RequestId = target, ReleaseIfGranted = release },
             },
             stamp);
@@ -161,12 +161,12 @@ internal sealed class Group(CoordinationState state)
         CancelWait = new CancelWait { EntryIndex = entry, ReleaseIfGranted = release },
     });
 
-    public ApplyResult Put(string key, string value, long session = 0, long request = 0, long responded = 0) =>
+    public ApplyResult Put(string key, string value, long session = 0, long request = 0, long answeredBelow = 0) =>
         Apply(new Command
         {
             SessionId = session,
             RequestId = request,
-            AnsweredBelow = responded,
+            AnsweredBelow = answeredBelow,
             PutConfig = new PutConfig { Key = key, Value = ByteString.CopyFromUtf8(value), ContentType = "text/plain" },
         });
 

@@ -59,8 +59,8 @@ public sealed class HistoryTests
     }
 
     /// <summary>
-    /// A rollback or the end of a session can add more history records in one log entry than a log entry normally
-    /// cleans up. The backlog must still stay bounded.
+    /// Each log entry normally cleans up a limited number of history records. A rollback or the end of a session can
+    /// add more records than that in one log entry. The cleanup backlog must still stay bounded.
     /// </summary>
     [Fact]
     public void History_cleanup_keeps_up_with_large_revisions()
@@ -100,7 +100,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void The_configuration_size_approximates_its_size_in_the_snapshot()
+    public void The_reported_configuration_size_is_close_to_the_actual_size_in_the_snapshot()
     {
         int empty = _group.Snapshot().Length;
         for (int i = 0; i < 1_000; i++)
@@ -152,8 +152,8 @@ public sealed class HistoryTests
     [Fact]
     public void The_history_is_limited_by_the_size_of_replaced_values()
     {
-        // Each change counts the key's length. Every change after the first also counts the replaced value and its
-        // content type ("text/plain").
+        // Each change adds the key's length to the history size. Every change after the first also adds the lengths of
+        // the replaced value and its content type ("text/plain").
         var group = new Group(new StateSettings { HistoryBytes = 1 + 2 * (1 + 100 + 10) });
         for (int i = 0; i < 3; i++)
             group.Put("a", new string('v', 100));
@@ -163,7 +163,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Rolling_back_a_prefix_uses_one_revision_and_deletes_keys_created_since()
+    public void Rolling_back_a_prefix_restores_its_earlier_state_in_one_revision()
     {
         _group.Put("p/a", "1");
         _group.Put("p/b", "1");

@@ -38,7 +38,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void A_reentrant_lock_stays_held_until_the_longest_maximum_hold_time_of_its_acquisitions_has_passed()
+    public void A_reentrant_lock_expires_only_after_every_acquisition_has_exceeded_its_maximum_hold_time()
     {
         _group.Acquire(_a, Reader(2), request: 1);
         Assert.True(_group.Acquire(_a, Reader(4), request: 2).Result.OwnEnd);
@@ -168,7 +168,7 @@ public sealed class HoldTimeTests
     }
 
     [Fact]
-    public void The_list_of_forced_releases_keeps_the_latest_records_with_their_numbers()
+    public void Only_the_latest_forced_releases_are_kept_and_they_are_not_renumbered()
     {
         var group = new Group(new StateSettings { ForcedReleasesKept = 2 });
         long session = group.Create();

@@ -126,7 +126,7 @@ public sealed class JobClockTests
     }
 
     [Fact]
-    public void StartedTimes_remembers_every_started_time_when_it_merges_ranges_to_stay_within_its_limit()
+    public void Merging_ranges_in_StartedTimes_loses_no_recorded_time()
     {
         var started = new StartedTimes();
         var added = new HashSet<long>();

@@ -42,7 +42,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_run_is_rejected_if_it_is_not_due_its_schedule_was_replaced_or_the_job_is_paused()
+    public void A_run_starts_only_if_it_is_due_under_the_current_schedule_of_an_unpaused_job()
     {
         _jobs.NowMs = Due - 1;
         Group.IsRejected(_jobs.Start(_a, Due), ErrorCode.RunNotDue);
@@ -60,7 +60,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_cached_lock_with_the_name_of_a_job_blocks_its_runs_and_is_asked_to_be_released()
+    public void Starting_a_run_requests_the_release_of_a_cached_lock_with_the_same_name()
     {
         _jobs.NowMs = Due;
         long plain = _jobs.Create();
@@ -77,7 +77,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_run_whose_lock_is_lost_is_restarted_only_if_its_holder_requested_that(bool again)
+    public void A_run_that_loses_its_lock_is_restarted_only_if_restarts_were_requested(bool again)
     {
         foreach (string how in (string[])["expired", "closed", "forced", "released"])
         {
@@ -141,7 +141,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void A_lost_run_can_be_restarted_by_the_entry_that_expires_its_holder()
+    public void One_log_entry_can_both_expire_the_holder_of_a_run_and_restart_the_run()
     {
         long dying = _jobs.Follow(ttl: 10 * Group.Second);
         _jobs.Run(dying, Due, again: true);
@@ -293,7 +293,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public void Resuming_a_job_discards_a_last_run_time_far_in_the_future_but_keeps_one_that_is_slightly_ahead()
+    public void Resuming_a_job_discards_its_last_run_time_only_if_that_time_is_far_in_the_future()
     {
         _jobs.Run(_a, 100 * Due);
         _jobs.End(_a, RunOutcome.Succeeded);

@@ -157,7 +157,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void The_job_that_has_had_no_registered_instance_for_the_longest_time_is_evicted_when_the_table_is_full()
+    public void A_full_job_table_evicts_the_job_that_has_been_unused_the_longest()
     {
         long instance = _jobs.Follow("A", job: "followed");
         long cron = _jobs.Create();
@@ -221,7 +221,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void A_session_is_unregistered_from_a_job_when_it_loses_permission_and_job_changes_are_audited()
+    public void A_session_is_unregistered_from_a_job_when_the_session_loses_permission()
     {
         var shop = new Identity { Name = "shop" };
         var boss = new Identity { Name = "operator", Operator = true };

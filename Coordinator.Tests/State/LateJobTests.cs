@@ -41,7 +41,7 @@ public sealed class LateJobTests
     [InlineData(RunOutcome.Failed)]
     [InlineData(RunOutcome.Stopped)]
     [InlineData(RunOutcome.Lost)]
-    public void A_job_whose_last_run_did_not_succeed_is_late_until_a_run_succeeds_or_the_job_is_resumed(RunOutcome outcome)
+    public void A_job_is_late_after_an_unsuccessful_run_until_the_job_succeeds_or_is_resumed(RunOutcome outcome)
     {
         long session = _jobs.Follow();
         RunAndEnd(session, outcome);

@@ -49,7 +49,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void An_acquire_request_with_the_same_nonce_renews_the_same_lease_until_it_expires()
+    public void Repeating_an_acquire_request_with_the_same_nonce_renews_an_unexpired_lease()
     {
         byte[] nonce = [.. Enumerable.Repeat((byte)7, 16)];
         long id = Acquire("l", "job", nonce).Result.Token;

@@ -56,7 +56,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void An_open_request_beyond_the_limit_is_rejected_until_responses_are_acknowledged()
+    public void A_session_at_its_open_request_limit_must_acknowledge_responses_before_sending_more_requests()
     {
         var group = new Group(new StateSettings { OpenRequestsPerSession = 2 });
         long a = group.Create();
@@ -170,7 +170,7 @@ public sealed class LimitTests
     }
 
     [Fact]
-    public void The_default_limits_allow_1024_waiters_locks_and_open_requests_and_reject_one_more()
+    public void The_default_limit_is_1024_for_waiters_locks_and_open_requests()
     {
         var group = new Group();
         long holder = group.Create();

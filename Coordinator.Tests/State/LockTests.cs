@@ -18,7 +18,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_free_lock_is_granted_immediately_with_the_entry_index_as_token_and_floor()
+    public void A_free_lock_is_granted_immediately_with_the_log_index_as_its_fencing_token()
     {
         ApplyResult result = _group.Acquire(_a, "x");
 
@@ -201,7 +201,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_lock_is_not_granted_to_a_waiter_whose_session_expires_in_the_same_entry_as_the_holder()
+    public void A_waiter_does_not_get_the_lock_if_one_log_entry_expires_both_the_waiter_and_the_holder()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         long waiter = _group.Create(ttl: 2 * Group.Second);
@@ -216,7 +216,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_lock_is_not_granted_to_a_waiter_that_times_out_in_the_entry_that_expires_the_holder()
+    public void A_waiter_does_not_get_the_lock_if_its_wait_times_out_just_as_the_holder_expires()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -230,7 +230,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_new_request_does_not_overtake_waiters_when_its_own_timestamp_expires_the_holder()
+    public void A_request_that_arrives_just_as_the_holder_expires_does_not_overtake_waiters()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -244,7 +244,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public void A_new_request_gets_the_lock_when_its_own_timestamp_expires_the_holder_and_there_are_no_waiters()
+    public void A_request_that_arrives_just_as_the_holder_expires_gets_the_lock_if_there_are_no_waiters()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -256,9 +256,9 @@ public sealed class LockTests
     [Fact]
     public void One_log_entry_grants_a_lock_at_most_once()
     {
-        // The timestamp expires the holder, and the command cancels the first waiter and releases any grant. If the
-        // queue were served between those steps, b and then c would be granted the lock with the same token (safety
-        // rule 18).
+        // A single log entry has two effects here. Its timestamp makes the holder's session expire. Its command
+        // cancels the first waiter and releases the lock if that waiter holds it. If the lock were granted between
+        // these two steps, sessions b and c would both get the same token (safety rule 18).
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);

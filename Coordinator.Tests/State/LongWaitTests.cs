@@ -14,7 +14,7 @@ public sealed class LongWaitTests
     public LongWaitTests() => (_a, _b, _c) = (_group.Create(100 * Minute), _group.Create(100 * Minute), _group.Create(100 * Minute));
 
     [Fact]
-    public void Only_sessions_inside_a_wait_cycle_count_as_deadlocked_and_only_after_a_minute()
+    public void Only_sessions_that_have_been_in_a_wait_cycle_for_a_minute_count_as_deadlocked()
     {
         _group.Acquire(_a, "x", stamp: Minute);
         _group.Acquire(_b, "y");
@@ -61,8 +61,8 @@ public sealed class LongWaitTests
         _group.Acquire(_b, Candidate("cleaner"));
         Assert.Equal(default, _group.State.FindLongWaits(90 * Minute));
 
-        // A leader that also waits for a lock held by the other session is still not deadlocked, because waiting in an
-        // election does not block that session.
+        // Session a now also waits for a lock that session b holds. This is still not a deadlock, because session b
+        // waits only in an election and is therefore not blocked.
         _group.Acquire(_b, "x");
         _group.Acquire(_a, Concurrent("x"));
         Assert.Equal(0, _group.State.FindLongWaits(90 * Minute).Deadlocked);

@@ -111,8 +111,8 @@ internal sealed class NaiveRights(AccessPolicy asked, AccessFixture things)
     private bool MayWrite(Identity who, string prefix) => _policy.May(who, Permission.Write, AccessKind.Config, SettingsOf(prefix));
 
     /// <summary>
-    /// Maps the key that stores a settings rollout to the prefix of the settings that it changes. A rollout requires
-    /// the same permissions as those settings.
+    /// Maps the key that stores a settings rollout to the key prefix of the settings that the rollout changes. A
+    /// rollout requires the same permissions as those settings.
     /// </summary>
     private static string SettingsOf(string name) =>
         name.StartsWith("~releases/", StringComparison.Ordinal) ? name["~releases/".Length..] : name;

@@ -44,7 +44,7 @@ public sealed class QueryTests
     }
 
     [Fact]
-    public void Truncated_holder_list_keeps_the_first_holders_and_those_of_the_requested_session()
+    public void Truncated_holder_list_still_includes_the_requested_session()
     {
         string words = new('w', Limits.LabelBytesMax);
         long[] sessions = [.. Enumerable.Range(0, 4).Select(_ => _group.Create(ttl: 60 * Group.Second, metadata: words))];

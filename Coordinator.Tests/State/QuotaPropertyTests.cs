@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks random quotas and commands against a full recount of the state after each command. An accepted command must
-/// not exceed a quota. A rejected command must exceed one when it is applied to a copy without quotas.
+/// Applies random quotas and commands, and recounts the quota usage from the full state after each command. An accepted
+/// command must not exceed a quota. A rejected command is also applied to a copy of the state that does not enforce
+/// quotas, and must exceed a quota there.
 /// </summary>
 public sealed class QuotaPropertyTests
 {

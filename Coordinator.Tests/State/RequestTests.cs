@@ -68,7 +68,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Repeated_acquire_request_is_granted_if_its_own_timestamp_expires_the_holders_session()
+    public void Repeated_acquire_request_is_granted_if_it_arrives_just_as_the_holder_expires()
     {
         long holder = _group.Create(ttl: 1 * Group.Second);
         _group.Acquire(holder, "x");
@@ -202,7 +202,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void No_stored_result_is_found_for_another_operation_an_ended_session_or_a_missing_request_id()
+    public void Stored_result_is_found_only_for_the_same_request_in_a_live_session()
     {
         _group.Acquire(_a, "x", request: 1);
 

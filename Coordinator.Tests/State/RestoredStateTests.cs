@@ -114,7 +114,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Grace_period_after_a_restore_ends_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
+    public void Replica_loaded_from_a_snapshot_ends_the_restore_grace_period_at_the_original_time()
     {
         Group group = Restore(Lively(out _));
         long session = group.Create(ttl: 600 * Group.Second);
@@ -134,7 +134,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Snapshot_with_a_lock_holder_during_the_grace_period_after_a_restore_is_rejected()
+    public void Snapshot_is_rejected_if_it_has_both_a_lock_holder_and_an_active_grace_period()
     {
         Group group = Lively(out _);
         group.State.Holdings.HoldBack(group.State.LogTimeUs + HoldBack);
@@ -168,7 +168,7 @@ public sealed class RestoredStateTests
     }
 
     [Fact]
-    public void Longest_hold_time_is_the_longest_session_ttl_of_a_holder_plus_its_lock_delay()
+    public void Longest_hold_time_is_the_maximum_of_session_ttl_plus_lock_delay_over_all_holders()
     {
         Group group = Lively(out _);
         Assert.Equal((30 + 7) * Group.Second, StateContents.Of(group.State).LongestHoldUs);

@@ -84,7 +84,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Keep_alive_that_was_queued_while_the_leader_was_paused_prevents_the_session_from_expiring()
+    public void Keep_alive_that_was_queued_during_a_leader_pause_prevents_session_expiry()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 
@@ -109,7 +109,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public void Entry_whose_timestamp_expires_a_session_cannot_use_that_session_for_its_command()
+    public void Command_is_rejected_if_its_session_expires_in_the_same_log_entry()
     {
         long session = _group.Create(ttl: 1 * Group.Second);
 

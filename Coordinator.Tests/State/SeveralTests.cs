@@ -22,7 +22,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void Request_for_several_resources_is_granted_atomically_with_one_token_and_a_token_floor_for_each()
+    public void Request_for_several_resources_is_granted_atomically_with_one_token()
     {
         long reader = _group.Acquire(_b, Group.Shared("y")).Result.Token;
 
@@ -65,7 +65,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_session_that_blocks_a_multi_resource_request_can_acquire_its_other_resources_ahead_of_all_waiters()
+    public void A_holder_can_skip_the_queue_for_a_resource_that_is_reserved_by_a_request_it_blocks()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));
@@ -78,7 +78,7 @@ public sealed class SeveralTests
     }
 
     [Fact]
-    public void A_multi_resource_request_lets_others_pass_at_the_same_time_on_a_replica_loaded_from_a_snapshot()
+    public void A_snapshot_preserves_the_time_at_which_a_multi_resource_request_lets_other_waiters_pass()
     {
         _group.Acquire(_b, "y");
         _group.Acquire(_a, Several("x", Group.Unbounded, new AlsoAcquire { Name = "y" }));

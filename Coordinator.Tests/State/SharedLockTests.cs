@@ -62,7 +62,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_shared_request_whose_timestamp_expires_the_holder_is_granted_together_with_earlier_shared_waiters()
+    public void A_shared_request_that_arrives_just_as_the_holder_expires_is_granted_together_with_waiting_readers()
     {
         long dying = _group.Create(ttl: Group.Second);
         _group.Acquire(dying, "x");
@@ -88,7 +88,7 @@ public sealed class SharedLockTests
     }
 
     [Fact]
-    public void A_lock_upgrade_waits_at_the_head_of_the_queue_and_a_second_upgrade_fails_with_UpgradeInProgress()
+    public void A_second_lock_upgrade_fails_with_UpgradeInProgress_while_the_first_is_waiting()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Group.Shared("x"));

@@ -71,7 +71,7 @@ public sealed class StatePropertyTests
         var group = new Group(seed % 2 == 0 ? TightLimits : StateSettings.Default);
         var model = new NaiveModel(group.State.Settings);
         var source = new CommandSource(random);
-        var marker = new DurabilityMarker();
+        var observer = new GuaranteeObserver();
         Group copy = group.Copy();
         for (int step = 0; step < Steps; step++)
         {
@@ -85,7 +85,7 @@ public sealed class StatePropertyTests
                 source.LeaseGranted(result.Result.Token);
             CheckAgainstModel(group, model.Apply(group.LastIndex, stamp, command), result, model);
             Assert.Equal(model.Config.Operations, result.Result.Operations);
-            marker.See(group.LastIndex, stamp, command, result, group.Effects);
+            observer.See(group.LastIndex, stamp, command, result, group.Effects);
 
             Assert.Equal(result, copy.Apply(command, stamp));
             Assert.Equal(group.Effects.WaitsEnded, copy.Effects.WaitsEnded);
@@ -106,7 +106,7 @@ public sealed class StatePropertyTests
             copy = group.Copy();
         }
         Assert.Equal(group.Snapshot(), copy.Snapshot());
-        return marker.Seen;
+        return observer.Seen;
     }
 
     private static void CheckAgainstModel(Group group, Answer expected, ApplyResult result, NaiveModel model)

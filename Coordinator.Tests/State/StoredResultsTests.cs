@@ -6,8 +6,8 @@ namespace Coordinator.Tests.State;
 
 /// <summary>
 /// Tests the cost of the request results that a group stores to detect retries. While a client waits for a lock, the
-/// group retains the results of all its later requests. Thousands of such clients must not pause the group when it
-/// computes a state hash or starts a snapshot.
+/// group retains the results of all later requests from that client. Even with thousands of such clients, computing a
+/// state hash or starting a snapshot must not pause the group.
 /// </summary>
 public sealed class StoredResultsTests
 {

@@ -29,7 +29,7 @@ public sealed class TimeOfDayTests
     }
 
     [Fact]
-    public void Recorded_time_ignores_a_small_backward_clock_skew_but_follows_a_clock_that_was_set_back_further()
+    public void Recorded_time_moves_backward_only_if_the_clock_is_set_back_by_more_than_the_tolerated_skew()
     {
         Put("a", "1", Night);
         Put("a", "2", Night - CoordinationState.ClocksDifferMs);

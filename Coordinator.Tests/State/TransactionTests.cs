@@ -59,7 +59,7 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_retried_transaction_is_not_executed_again_and_returns_its_branch_and_revision_without_values()
+    public void A_retried_transaction_returns_its_original_outcome_without_the_values_that_it_read()
     {
         long session = _group.Create();
         _group.Put("a", "secret");

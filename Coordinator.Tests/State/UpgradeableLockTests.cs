@@ -20,7 +20,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void An_upgradeable_lock_coexists_with_readers_and_a_second_one_waits_for_the_first()
+    public void An_upgradeable_lock_coexists_with_readers_but_not_with_another_upgradeable_lock()
     {
         _group.Acquire(_a, Group.Shared("x"));
         Assert.Equal(Outcome.Granted, _group.Acquire(_b, Upgradeable("x")).Result.Outcome);
@@ -96,7 +96,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Releasing_an_upgradeable_lock_fails_its_pending_upgrade_and_ending_the_session_releases_the_lock()
+    public void Releasing_an_upgradeable_lock_fails_its_pending_upgrade()
     {
         _group.Acquire(_a, Group.Shared("x"));
         _group.Acquire(_b, Upgradeable("x"));
@@ -155,7 +155,7 @@ public sealed class UpgradeableLockTests
     }
 
     [Fact]
-    public void Only_acquiring_an_upgradeable_lock_requires_the_UpgradeableLocks_feature_level()
+    public void The_UpgradeableLocks_feature_level_is_required_for_upgradeable_locks_but_not_for_plain_upgrades()
     {
         Assert.Equal(FeatureLevels.UpgradeableLocks, FeatureLevels.Required(new Command { AcquireLock = Upgradeable("x") }));
         Assert.Equal(FeatureLevels.First, FeatureLevels.Required(new Command { AcquireLock = Group.Upgrade("x") }));

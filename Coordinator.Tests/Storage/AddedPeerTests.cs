@@ -151,7 +151,7 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_removal_waits_for_a_write_in_progress_and_deletes_what_it_wrote()
+    public async Task Removing_a_peer_also_deletes_the_rows_of_a_write_that_was_in_progress()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         await AddAsync(database);
@@ -184,8 +184,8 @@ public sealed class AddedPeerTests(PostgresServer server) : StorageTest(server)
         }
 
         time.Asked.Clear();
-        // Lock the row to block the removal, because a command that completes before it is awaited creates no timeout
-        // timer for the test to observe.
+        // Lock the row to block the removal, so that the test can observe the timeout timer. No timer is created if
+        // the command completes before it is awaited.
         await ExecuteAsync("BEGIN; SELECT FROM coordinator.peer WHERE peer_id = 4 FOR UPDATE");
         Task<bool> removal = database.RemovePeerAsync(Key(4), StorageId, CancellationToken.None);
         // The assumed minimum disk throughput is 2 MiB per second.

@@ -69,8 +69,8 @@ public sealed class DurabilityMarkerFileTests(PostgresServer server) : StorageTe
         foreach (StorageWitness earlier in (StorageWitness[])[Known(8, 5), Known(9, 4), Known(8, 100), Known(100, 4)])
             Assert.Equal(Known(9, 5).Mark, await WriteAsync(earlier));
         Assert.Equal(Known(9, 5), File.Read());
-        // A finding of data loss (the verdict) is stored even if it comes from an earlier activation, and a later
-        // verdict never overwrites it.
+        // The marker stores a report of data loss (the verdict) even if an earlier activation wrote the report. A later
+        // verdict never overwrites the first verdict.
         await WriteAsync(Known(8, 5, "It went back."));
         await WriteAsync(Known(10, 5, "Once more."));
         Assert.Equal(Known(10, 5, "It went back."), File.Read());
@@ -102,7 +102,7 @@ public sealed class DurabilityMarkerFileTests(PostgresServer server) : StorageTe
     }
 
     [Fact]
-    public async Task Recorded_progress_of_other_peers_is_stored_with_a_write_and_verified_on_load()
+    public async Task A_write_stores_the_storage_positions_of_other_peers_and_loading_verifies_their_checksum()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);

@@ -28,19 +28,19 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Epoch_request_is_not_served_by_a_read_that_began_before_it()
+    public async Task Epoch_request_does_not_use_the_result_of_a_database_read_that_started_earlier()
     {
         PostgresProxy proxy = StartProxy();
         PeerDatabase database = await OpenBootstrappedAsync(Options(proxy.Port));
         await ActivateAsync(database);
         await database.ReadEpochsAsync();
         await UntilAsync(() => Task.FromResult(database.Health.System != 0), "the first health check, which also goes through the proxy");
-        long responded = proxy.CompletedBytes;
+        long responded = proxy.ResponseBytes;
 
         // Another activation takes over after the first SELECT has executed but before its response arrives.
         proxy.HoldResponses();
         Task<EpochReading?> early = database.ReadEpochsAsync();
-        await UntilAsync(() => Task.FromResult(proxy.CompletedBytes > responded), "the first response at the proxy");
+        await UntilAsync(() => Task.FromResult(proxy.ResponseBytes > responded), "the first response at the proxy");
         await ActivateAsync(await OpenAsync());
         Task<EpochReading?>[] late = [database.ReadEpochsAsync(), database.ReadEpochsAsync()];
         proxy.Release();
@@ -151,7 +151,7 @@ public sealed class EpochAndHealthTests(PostgresServer server) : StorageTest(ser
     }
 
     [Fact]
-    public async Task Health_check_reports_that_MVCC_snapshots_are_hidden_until_the_role_can_read_statistics()
+    public async Task Health_check_reports_when_the_database_role_lacks_permission_to_see_MVCC_snapshots()
     {
         string role = $"{Database}_plain";
         await ExecuteAsync($"CREATE ROLE {role} LOGIN PASSWORD 'plain'");

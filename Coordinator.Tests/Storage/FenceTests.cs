@@ -32,7 +32,7 @@ public sealed class FenceTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Write_is_rejected_if_its_peer_is_taken_over_after_the_statement_starts_but_before_it_locks_the_row()
+    public async Task Write_is_rejected_if_another_activation_takes_over_just_before_the_write_locks_the_row()
     {
         PeerDatabase first = await OpenBootstrappedAsync();
         PeerDatabase second = await OpenAsync();

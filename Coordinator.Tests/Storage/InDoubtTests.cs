@@ -69,9 +69,9 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
 
         // Let the delayed write reach PostgreSQL only now. If the reactivation had only read the row without changing
         // the epoch, this write would still commit.
-        long responded = proxy.CompletedBytes;
+        long responded = proxy.ResponseBytes;
         proxy.Release();
-        await UntilAsync(() => Task.FromResult(proxy.CompletedBytes > responded), "the response to the late batch");
+        await UntilAsync(() => Task.FromResult(proxy.ResponseBytes > responded), "the response to the late batch");
 
         Assert.Equal(["11:1:x"], Texts(again));
         Assert.Equal(WriteOutcome.Committed, await database.WriteAsync(Write(again, 1, null, Entry(12, data: "mine"))));
@@ -145,7 +145,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Retried_reactivation_is_superseded_if_another_activation_took_over_after_the_lost_response()
+    public async Task Retried_reactivation_returns_Superseded_if_another_activation_took_over_in_the_meantime()
     {
         PatientTime time = new();
         PeerDatabase database = await OpenBootstrappedAsync(time: time);
@@ -168,7 +168,7 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Activation_is_superseded_when_a_restored_database_reissues_its_epoch_to_another_activation()
+    public async Task Old_activation_is_superseded_when_a_restored_database_assigns_the_same_epoch_to_a_new_activation()
     {
         PeerDatabase hanging = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(hanging);
@@ -258,12 +258,12 @@ public sealed class InDoubtTests(PostgresServer server) : StorageTest(server)
     }
 
     /// <summary>
-    /// Performs a reactivation that times out while waiting for the row lock and then commits without the client seeing
-    /// the result.
+    /// Performs a reactivation that commits without the client seeing the result. The client times out while the
+    /// statement waits for the row lock, and the statement commits afterward.
     /// </summary>
     /// <remarks>
-    /// The server aborts a statement whose client has been gone for 2 s. On a busy machine that can happen before the
-    /// row is free, in which case the attempt is repeated.
+    /// PostgreSQL aborts a statement when its client has been disconnected for 2 s. On a busy machine, the abort can
+    /// happen before the row lock is released. In that case, the method tries again.
     /// </remarks>
     private async Task ReactivateWithLostResponseAsync(PeerDatabase database, LoadedPeer peer, PatientTime time)
     {

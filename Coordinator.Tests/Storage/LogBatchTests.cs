@@ -79,7 +79,7 @@ public sealed class LogBatchTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task Silo_started_before_the_log_batch_table_existed_can_replace_entries_stored_in_that_table()
+    public async Task Silo_that_started_before_the_schema_migration_can_replace_entries_in_the_log_batch_table()
     {
         HasBatches = false;
         PeerDatabase earlier = await OpenBootstrappedAsync();

@@ -127,7 +127,7 @@ public sealed class OpeningTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task A_schema_step_waits_until_all_groups_reach_its_feature_level_even_in_a_new_database()
+    public async Task A_schema_migration_waits_until_all_groups_reach_the_required_feature_level()
     {
         PeerDatabase database = await OpenAsync();
         await database.BootstrapAsync(

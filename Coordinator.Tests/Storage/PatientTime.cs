@@ -3,11 +3,11 @@ using System.Collections.Concurrent;
 namespace Coordinator.Tests.Storage;
 
 /// <summary>
-/// A system clock whose long timers the test controls. Periodic timers of a minute or more fire only on request, and
-/// long timeouts can be triggered early.
+/// A system clock that lets the test control long timers. A periodic timer with a period of a minute or more fires only
+/// when the test requests it. The test can also make long timeouts expire early.
 /// </summary>
 /// <param name="least">
-/// The minimum duration of a timer that counts as long, or <see langword="null"/> for one minute. A long timeout is
+/// The minimum duration of a timeout that counts as long, or <see langword="null"/> for one minute. A long timeout is
 /// extended to at least one minute.
 /// </param>
 internal sealed class PatientTime(TimeSpan? least = null) : TimeProvider

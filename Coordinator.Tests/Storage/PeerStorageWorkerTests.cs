@@ -54,7 +54,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
     [InlineData(8, 9, "The database was rolled back: it has activation 8")]
     [InlineData(8, 8, "Activation 8 has taken over this peer")]
     [InlineData(9, 6, "Activation 9 has taken over this peer")]
-    public async Task Durability_marker_that_is_ahead_of_the_activation_is_reported_before_the_peer_starts_to_participate(
+    public async Task Worker_reports_a_durability_marker_newer_than_its_activation_before_the_peer_starts_serving(
         long stored, long held, string saying)
     {
         PeerDatabase database = await OpenBootstrappedAsync();
@@ -74,7 +74,7 @@ public sealed class PeerStorageWorkerTests(PostgresServer server) : StorageTest(
         Assert.StartsWith(saying, why, StringComparison.Ordinal);
         Assert.Equal(own, Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync()).Mark);
 
-        // A finding of data loss (the verdict) is recorded even if another activation wrote the marker last.
+        // A report of data loss is recorded in the durability marker even if another activation wrote the marker last.
         worker.Begin(new ReplicaEffects { RecordWitness = new StorageWitness(own, default, why) });
         Assert.IsType<PeerInput.DurabilityMarkerRecorded>(await PostedAsync());
     }

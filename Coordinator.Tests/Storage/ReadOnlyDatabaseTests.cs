@@ -77,8 +77,8 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await ExecuteAsync($"ALTER DATABASE {Database} {ReadOnly}");
 
         await UntilAsync(() => Task.FromResult(database.Health is { Refusals.Count: 0 } health && health.System != blue), "the switch to the other host");
-        // The next write must fail although the new host is writable. The failure causes a reactivation, which records
-        // the identity of the new database.
+        // The next write must fail although the new host is writable. The failure causes the peer to reactivate, and
+        // the reactivation records the identity of the new database.
         if (writesBeforeReactivation)
             Assert.Equal(WriteOutcome.Failed, await database.WriteAsync(Write(peer, 2, null, Entry(12))));
         peer = Activated(await ReactivateAsync(database, peer, 1));
@@ -146,8 +146,8 @@ public sealed class ReadOnlyDatabaseTests(PostgresServer server) : StorageTest(s
         await ExecuteAsync("SELECT pg_reload_conf()");
         await UntilAsync($"SELECT current_setting('default_transaction_read_only') = '{expected}'");
 
-        // Open a new connection to wait for the reload. PostgreSQL accepts it only after it has signaled all existing
-        // sessions to reload the configuration.
+        // Open a new connection to wait for the configuration reload. PostgreSQL accepts the connection only after
+        // signaling all existing sessions to reload the configuration.
         await (await Server.ConnectAsync(Database)).DisposeAsync();
     }
 }

@@ -168,7 +168,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
         SnapshotPointer pointer = await WriteChunksAsync(database, peer, 2, SnapshotIndex, [2]);
         await database.WriteAsync(Write(peer) with { Snapshot = pointer });
 
-        // Install a trigger that fails any statement that deletes more than 16 chunks, to simulate a timeout.
+        // To simulate a timeout, install a trigger that raises an error when a statement deletes more than 16 chunks.
         await ExecuteAsync(
             """
             CREATE FUNCTION public.refuse() RETURNS trigger LANGUAGE plpgsql AS
@@ -183,7 +183,7 @@ public sealed class SnapshotTests(PostgresServer server) : StorageTest(server)
     }
 
     [Fact]
-    public async Task An_old_activation_cannot_change_the_chunks_or_pointer_of_a_newer_one()
+    public async Task An_old_activation_cannot_change_the_snapshot_chunks_or_snapshot_pointer_of_a_newer_activation()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer old = await ActivateAsync(database);

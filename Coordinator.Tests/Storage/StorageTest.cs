@@ -64,8 +64,8 @@ public abstract class StorageTest(PostgresServer server) : IClassFixture<Postgre
         peer.Entries.Select(e => $"{e.Index}:{e.Term}:{Encoding.UTF8.GetString(e.Data.Span)}");
 
     /// <summary>
-    /// Returns options with timeouts that a busy disk does not reach. A test that needs a timeout to expire sets its
-    /// own.
+    /// Returns options with timeouts that are long enough for a busy disk. A test that needs a timeout to expire sets a
+    /// shorter timeout.
     /// </summary>
     protected PeerDatabaseOptions Options(int? proxyPort = null) => new()
     {

@@ -10,7 +10,7 @@ namespace Coordinator.Tests.Storage;
 public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(server)
 {
     [Fact]
-    public async Task Corrupt_entry_that_the_snapshot_covers_marks_the_peer_as_damaged_but_its_log_is_still_read()
+    public async Task A_peer_with_a_corrupt_entry_before_its_snapshot_is_reported_as_damaged_but_remains_readable()
     {
         await WriteAsync(12);
         await ExecuteAsync(
@@ -20,8 +20,8 @@ public sealed class SurvivorReaderTests(PostgresServer server) : StorageTest(ser
             """);
 
         SurvivingDatabase found = await ReadAsync();
-        // The peer must be reported as damaged, because a silo would quarantine it at startup. A recovery plan that
-        // counted it as a voter would report a quorum that the silos could not form.
+        // The peer must be reported as damaged, because a silo would quarantine the peer at startup. If the recovery
+        // plan counted this peer as a voter, the plan would report a quorum that the silos could not form.
         Assert.Equal(found.Survivors[0].Key, Assert.Single(found.Damaged).Key);
         Assert.Contains($"index {SnapshotIndex}: checksum", found.Survivors[0].Damage, StringComparison.Ordinal);
         Assert.Equal(12, found.Survivors[0].LastIndex);

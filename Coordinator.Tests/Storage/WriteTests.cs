@@ -37,7 +37,7 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
     /// sightings, so they must not prevent the fast path.
     /// </summary>
     [Fact]
-    public async Task An_append_that_records_the_progress_of_other_peers_uses_the_fast_path_and_stores_that_progress()
+    public async Task An_append_uses_the_fast_path_even_when_it_stores_the_progress_of_other_peers()
     {
         PeerDatabase database = await OpenBootstrappedAsync();
         LoadedPeer peer = await ActivateAsync(database);
@@ -155,8 +155,8 @@ public sealed class WriteTests(PostgresServer server) : StorageTest(server)
         time.Asked.Clear();
         string data = new('x', 1 << 20);
         TimeSpan least = Options().WriteTimeout + TimeSpan.FromSeconds(8 / 2);
-        // Try up to three writes, because a write that completes before it is awaited creates no timeout timer for the
-        // test to observe.
+        // Try up to three writes. If a write completes before it is awaited, no timeout timer is created, and the test
+        // has nothing to observe.
         for (int write = 1; write <= 3 && !time.Asked.Any(asked => asked >= least); write++)
             await database.WriteAsync(Write(peer, write, null, [.. Enumerable.Range(3 + (8 * write), 8).Select(index => Entry(index, data: data))]));
 

@@ -55,7 +55,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Fence_accepts_concurrent_semaphore_holders_and_rejects_them_after_a_later_holder_writes()
+    public async Task Fence_accepts_semaphore_holders_in_any_order_until_a_later_holder_writes()
     {
         await using TestCluster cluster = new();
         TestFence store = new();
@@ -71,7 +71,7 @@ public sealed class ClientFaultTests
     }
 
     [Fact]
-    public async Task Code_of_a_paused_client_resumes_before_it_is_notified_that_its_lock_was_lost()
+    public async Task A_paused_client_resumes_application_code_before_reporting_the_lost_lock()
     {
         await using TestCluster cluster = new();
         CoordinatorClient client = cluster.CreateClient();

@@ -120,7 +120,7 @@ public sealed class HostedClientTests
     }
 
     [Fact]
-    public async Task Standby_of_a_service_with_several_leaders_does_not_trigger_the_long_wait_warning()
+    public async Task Standby_instance_of_a_multi_leader_service_does_not_trigger_the_long_wait_warning()
     {
         await using TestCluster cluster = new();
         CoordinatorClient others = cluster.CreateClient(configure: options => options.SessionTtl = TimeSpan.FromHours(1));
@@ -131,7 +131,8 @@ public sealed class HostedClientTests
             .PostConfigure<CoordinatorClientOptions>(options => options.SessionTtl = TimeSpan.FromHours(1)));
         await standby.StartAsync();
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(16));
-        // Write a value to advance the log time, from which the waiting time is computed.
+        // Write a value to advance the time of the Raft log. The cluster uses that time to compute how long a request
+        // has waited.
         await others.Configuration.PutAsync("a", "b");
 
         TimeSpan waited = Assert.Single((await others.Semaphores.DescribeAsync("work"))!.Waiters).Waited;

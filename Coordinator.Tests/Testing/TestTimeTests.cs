@@ -5,7 +5,8 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Testing;
 
 /// <summary>
-/// Verifies that time advances only when the test advances it, and that advancing waits for all work that it triggers.
+/// Verifies that time advances only when the test advances it, and that each advance waits for all the work that
+/// becomes due.
 /// </summary>
 public sealed class TestTimeTests
 {
@@ -53,7 +54,7 @@ public sealed class TestTimeTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task Call_that_needs_time_to_advance_fails_with_a_hint_if_the_test_never_advances_it()
+    public async Task Call_that_waits_for_the_test_clock_fails_with_a_hint_if_the_clock_is_never_advanced()
     {
         await using TestCluster cluster = new(new TestClusterOptions { StandstillTimeout = TimeSpan.FromSeconds(2) });
         CoordinatorClient client = cluster.CreateClient();
@@ -100,7 +101,7 @@ public sealed class TestTimeTests
     }
 
     [Fact]
-    public async Task Advancing_time_waits_for_a_briefly_blocked_thread_even_after_it_gave_up_on_another_thread()
+    public async Task Advancing_time_still_waits_for_a_blocked_thread_after_an_earlier_wait_timed_out()
     {
         await using TestCluster cluster = new();
         using ManualResetEventSlim released = new();
@@ -226,9 +227,9 @@ public sealed class TestTimeTests
     }
 
     /// <summary>
-    /// Simulates preemption by pausing threads when they enter or leave the test's execution context. AsyncLocal values
-    /// are notified in the order in which they were set, so an instance that is created before the cluster is notified
-    /// first.
+    /// Simulates preemption by pausing threads when they enter or leave the test's execution context. <c>AsyncLocal</c>
+    /// change handlers run in the order in which the values were set. Create this object before the cluster to make its
+    /// handler run first.
     /// </summary>
     private sealed class SlowThreads : IDisposable
     {

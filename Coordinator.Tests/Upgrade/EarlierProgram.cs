@@ -21,8 +21,8 @@ internal sealed class EarlierProgram
     private readonly Func<string, Task<string[]>> _prepare;
     private readonly Lazy<Task> _built;
 
-    // Evaluated lazily, because waiting for git during static initialization would deadlock with the thread that runs
-    // the continuation.
+    // Evaluated lazily. Waiting for git during static initialization would deadlock, because the thread that runs the
+    // continuation would wait for the initialization to finish.
     private readonly Lazy<string?> _obstacle;
 
     /// <param name="prepare">Adapts the sources in the given folder and returns the arguments for dotnet build.</param>

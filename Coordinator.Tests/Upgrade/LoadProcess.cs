@@ -49,7 +49,9 @@ internal sealed class LoadProcess : IDisposable
     public IEnumerable<HeldInterval> Intervals => Reports("held")
         .Select(words => new HeldInterval(Id, words[1], bool.Parse(words[2]), Number(words[3]), Number(words[4]), Number(words[5])));
 
-    /// <summary>Waits until the program has run all of its operations from start to end after this call.</summary>
+    /// <summary>
+    /// Waits until the program has completed one full round of operations that started after this call.
+    /// </summary>
     public Task ProgressAsync()
     {
         int before = Reports("round").Count();

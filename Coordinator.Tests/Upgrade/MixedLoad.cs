@@ -32,8 +32,8 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 
     /// <summary>Asserts that the feature level has not been raised, so that a rollback is still possible.</summary>
     /// <param name="isPrevious">
-    /// Whether the servers run the previous release. That release reports CanGoBack as false, because it refers to an
-    /// even earlier release.
+    /// Whether the servers run the previous release. That release reports <c>CanGoBack</c> as false, because there the
+    /// property describes a rollback to an even earlier release.
     /// </param>
     public async Task AssertUnconfirmedAsync(bool isPrevious)
     {
@@ -43,8 +43,8 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 
     public async Task ConfirmUpgradeAsync()
     {
-        // Retry the confirmation, which is idempotent. The leader rejects it until it has heard from each restarted
-        // member, and other servers report the new feature level only after a delay.
+        // Retry the confirmation, which is idempotent. The leader rejects the confirmation until every restarted member
+        // has contacted the leader. Other servers also report the new feature level only after a delay.
         await RunningCluster.UntilAsync(
             async () => await _running[^1].RunAsync($"confirm {FeatureLevels.Known}") == (FeatureLevels.Known, FeatureLevels.Known, false),
             "the upgrade is confirmed");
@@ -78,7 +78,7 @@ internal sealed class MixedLoad(string previousAssembly) : IDisposable
 
     /// <summary>
     /// Returns the violations of mutual exclusion. An interval in which a lock was held exclusively must not overlap
-    /// any other interval of the same lock, and must have a higher fencing token than all earlier ones.
+    /// any other interval of the same lock. It must also have a higher fencing token than all earlier intervals.
     /// </summary>
     internal static IEnumerable<string> Violations(IEnumerable<HeldInterval> intervals) =>
         from name in intervals.GroupBy(interval => interval.Name)

@@ -48,8 +48,8 @@ public sealed class PreviousReleaseTests(ITestOutputHelper output)
         try
         {
             await cluster.InitializeAsync();
-            // Use a polling client, because the previous release cannot move a peer while a request without a timeout
-            // is waiting in that peer's grain.
+            // Use a polling client, whose requests have a timeout. The previous release cannot move a peer while the
+            // peer's grain has a request that waits indefinitely.
             await ReplaceServersAsync("polling-client", cluster.Urls, async (silo, program) =>
             {
                 cluster.ProgramFolder = program;

@@ -57,8 +57,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 cluster.Start(silo);
                 await cluster.UntilSpreadAsync(3);
             },
-            // Roll back only one silo by default. Orleans silos restart slowly, and the cluster host's test rolls back
-            // all of them.
+            // Roll back only one silo by default, because Orleans silos restart slowly. The corresponding test of the
+            // cluster host already covers rolling back all silos.
             back: RunSize.Of("COORDINATOR_UPGRADES", 1) == 1 ? 1 : cluster.Urls.Length);
         }
         finally
@@ -118,8 +118,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Makes the restarted silo the leader, so that each version is tested as the leader of silos that run the other
-    /// version.
+    /// Makes the restarted silo the leader, so that each version is tested as the leader while the followers run the
+    /// other version.
     /// </summary>
     internal static async Task LeadAsync(RunningCluster cluster, int silo)
     {

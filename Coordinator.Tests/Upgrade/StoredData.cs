@@ -43,7 +43,8 @@ internal static class StoredData
     }
 
     /// <summary>
-    /// Creates a data folder whose private PostgreSQL contains the dump, as if a silo had stopped there.
+    /// Creates a data folder and loads the dump into the folder's private PostgreSQL server. The result looks like the
+    /// folder of a stopped silo.
     /// </summary>
     public static async Task MakeFolderAsync(SiloHome home, string name)
     {

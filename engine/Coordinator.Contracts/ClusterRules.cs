@@ -9,8 +9,8 @@ public static class ClusterRules
     public const int ReportedLabelsMax = 16;
 
     /// <summary>
-    /// The maximum number of validation results for draft settings that an application instance can send in one status
-    /// report. The same limit applies to the number of settings rollouts in the report.
+    /// The maximum number of validation results in one status report of an application instance. Each result is for a
+    /// draft of new settings. The same limit applies to the number of settings rollouts in the report.
     /// </summary>
     public const int ReportedChecksMax = 16;
 

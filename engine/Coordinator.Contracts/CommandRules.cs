@@ -10,8 +10,8 @@ public static partial class CommandRules
 
     /// <summary>The placeholder value that an acquire request must carry if it specifies a minimum hold time.</summary>
     /// <remarks>
-    /// Older servers that do not support minimum hold times reject any lock request that has a value. Without the
-    /// placeholder, they would ignore the minimum hold time and grant the lock to another session too early.
+    /// Older servers do not support minimum hold times, but they reject any lock request that has a value. Without the
+    /// placeholder, those servers would ignore the minimum hold time and grant the lock to another session too early.
     /// </remarks>
     public const string HeldAtLeastValue = "at least";
 
@@ -96,11 +96,11 @@ public static partial class CommandRules
             or Command.OperationOneofCase.ChangePeers
             or Command.OperationOneofCase.RaiseFeatureLevel or Command.OperationOneofCase.CheckState
             ? Invalid($"Clients cannot send {command.OperationCase} commands.")
-            : Check(command) ?? CheckCompleted(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
+            : Check(command) ?? CheckAnsweredBelow(command) ?? AccessRules.CheckTimes(command.CreateAccessToken);
 
-    // A client cannot have received the response to a request that it has not sent yet. Trusting such an acknowledgment
-    // would discard results that are still needed.
-    private static (ErrorCode, string)? CheckCompleted(Command command) => command.AnsweredBelow <= command.RequestId
+    // Reject acknowledgments of future requests, because a client cannot have received their responses yet. Trusting
+    // such an acknowledgment would discard results that are still needed.
+    private static (ErrorCode, string)? CheckAnsweredBelow(Command command) => command.AnsweredBelow <= command.RequestId
         ? null
         : Invalid("A request can acknowledge only the responses to earlier requests, and must include its own request ID to do so.");
 

@@ -5,8 +5,8 @@ public static class JobRules
 {
     /// <summary>The placeholder value that an acquire request must carry if it starts a job run.</summary>
     /// <remarks>
-    /// Older servers that do not support jobs reject any lock request that has a value. Without the placeholder, they
-    /// would grant an ordinary lock to each request in turn, and the same run would start several times.
+    /// Older servers do not support jobs, but they reject any lock request that has a value. Without the placeholder,
+    /// those servers would grant an ordinary lock to each request in turn, and the same run would start several times.
     /// </remarks>
     public const string RunValue = "run";
 

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Defines the configuration keys that store rollouts (staged releases of new settings). Such a key is a reserved
-/// prefix, called the rollout folder, followed by the key of the affected settings.
+/// Defines the configuration keys that store rollouts (staged releases of new settings). A rollout key consists of a
+/// reserved prefix (the rollout folder) and the key of the affected settings.
 /// </summary>
 /// <remarks>
 /// For example, "~releases/app/…" always has the same permissions as "app/…" and is stored in the same Raft group.

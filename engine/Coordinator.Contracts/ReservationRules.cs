@@ -1,34 +1,34 @@
 namespace Coordinator.Contracts;
 
 /// <summary>
-/// Defines when a waiting request for several resources reserves the resources that are already free (safety rule 20).
-/// The server's queues and the client's queues use the same schedule.
+/// Defines when a waiting multi-resource request reserves the resources that are already free (safety rule 20). The
+/// server's queues and the client's queues use the same schedule.
 /// </summary>
 /// <remarks>
-/// Without a reservation, the request could starve. With a permanent reservation, it could deadlock with code that
-/// acquires the same locks one at a time in a fixed order. The request therefore reserves its resources after
-/// <see cref="DelayUs"/> and then yields at growing intervals, which means that it briefly lets other requests pass.
-/// Yield times are multiples of the interval, and each interval divides the next one, so all waiting requests
-/// eventually yield at the same time. For example, a request that starts at 0 s yields at 0.25, 0.5, 0.75, 1, 1.5, 2,
-/// 3, 4, 6 and 8 s.
+/// Without a reservation, the request could starve. With a permanent reservation, the request could deadlock with code
+/// that acquires the same locks one at a time in a fixed order. The request therefore reserves its resources after
+/// <see cref="DelayUs"/>. At growing intervals, it then yields, that is, briefly lets other requests go first. Yield
+/// times are multiples of the interval, and each interval is a multiple of the previous interval, so all waiting
+/// requests eventually yield at the same time. For example, a request that starts at 0 s yields at 0.25, 0.5, 0.75, 1,
+/// 1.5, 2, 3, 4, 6 and 8 s.
 /// </remarks>
 public static class ReservationRules
 {
     /// <summary>
-    /// The time for which a request for several resources waits before it reserves the free ones, in microseconds. This
-    /// is also the shortest interval at which the request lets other requests pass.
+    /// How long a multi-resource request waits before it reserves the resources that are free, in microseconds. This is
+    /// also the shortest interval at which the request lets other requests go first.
     /// </summary>
     public const long DelayUs = 250_000;
 
     private const long MaxIntervalUs = 256 * DelayUs;
 
     /// <summary>
-    /// Returns the next time after <paramref name="nowUs"/> at which a waiting request for several resources briefly
-    /// gives up its reservations, so that other requests can pass.
+    /// Returns the next time after <paramref name="nowUs"/> at which a waiting multi-resource request briefly gives up
+    /// its reservations, so that other requests can go first.
     /// </summary>
     /// <param name="sinceUs">The time at which the request started to wait, in microseconds.</param>
     /// <param name="nowUs">The current time, in microseconds.</param>
-    /// <returns>The time in microseconds, or <see cref="long.MaxValue"/> if it cannot be represented.</returns>
+    /// <returns>The time in microseconds, or <see cref="long.MaxValue"/> if the result would overflow.</returns>
     public static long NextYieldUs(long sinceUs, long nowUs)
     {
         if (nowUs > long.MaxValue - 2 * MaxIntervalUs)

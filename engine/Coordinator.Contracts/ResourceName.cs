@@ -18,8 +18,8 @@ public static class ResourceName
     {
         if (string.IsNullOrEmpty(name))
             return "The name is empty.";
-        // A name that exceeds the limit in UTF-16 code units also exceeds it in bytes, so a huge name is rejected
-        // without a scan.
+        // Check the string length first, so that a huge name is rejected without counting its bytes. A name never has
+        // fewer UTF-8 bytes than UTF-16 code units.
         if (name.Length > Limits.NameBytesMax || Encoding.UTF8.GetByteCount(name) > Limits.NameBytesMax)
             return $"The name is longer than {Limits.NameBytesMax} UTF-8 bytes.";
         return CharacterProblem(name) ?? SegmentProblem(name);

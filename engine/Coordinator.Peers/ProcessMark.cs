@@ -7,8 +7,9 @@ using System.Text;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Creates a string, called a mark, that identifies a process so that other processes can detect that it has exited. A
-/// mark consists of a hash that identifies the machine or container, the process ID and the start time.
+/// Creates a string, called a mark, that identifies a process. Other processes use the mark to detect whether the
+/// marked process has exited. A mark has three parts: a hash of the machine or container identity, the process ID and
+/// the process start time.
 /// </summary>
 /// <remarks>
 /// Invariant: only a process on the same machine and in the same container reports that the marked process has exited.

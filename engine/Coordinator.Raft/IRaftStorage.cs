@@ -27,12 +27,12 @@ public interface IRaftStorage
     Term? TermAt(long index);
 
     /// <summary>
-    /// Returns the latest snapshot to send to a follower, or <see langword="null"/> if none is available yet and Raft
-    /// should try again later.
+    /// Returns the latest snapshot to send to a follower. Returns <see langword="null"/> if no snapshot is available
+    /// yet, in which case Raft tries again later.
     /// </summary>
     /// <remarks>
-    /// A snapshot is sent only to peers that it lists as members. If the log has been compacted, the application must
-    /// therefore take a new snapshot after a peer is added.
+    /// A snapshot is sent only to peers that the snapshot lists as members. If the log has been compacted, the
+    /// application must therefore take a new snapshot after a peer is added.
     /// </remarks>
     Snapshot? Snapshot();
 }

@@ -110,14 +110,14 @@ public sealed partial class RawNode
     }
 
     /// <summary>
-    /// Adds the storage response that notifies Raft, after the write, that all entries passed to storage so far are
-    /// durable.
+    /// Adds the storage response that is delivered after the write. The response notifies Raft that all entries passed
+    /// to storage so far are durable.
     /// </summary>
     /// <remarks>
     /// The response identifies the end of the whole log even if this write has no entries, because an earlier response
     /// may have been dropped after a term change. The response also carries the current term, so that Raft can ignore
-    /// it in a later term. By then, different entries for the same indexes may be in flight to storage, and the
-    /// in-memory entries must be kept until that write completes.
+    /// the response if the term has changed. In a later term, different entries for the same indexes may be on their
+    /// way to storage. Raft must keep those entries in memory until their own write completes.
     /// </remarks>
     private void AddWritten(List<Message> responses, Snapshot? snapshot)
     {

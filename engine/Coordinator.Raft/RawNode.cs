@@ -85,14 +85,14 @@ public sealed partial class RawNode
     public void Tick() => _core.Tick();
 
     /// <summary>
-    /// Restarts the election timeout and the quorum check. When the group resumes after an agreed idle period without
-    /// ticks, call this method before any other.
+    /// Restarts the election timeout and the quorum check. An idle group receives no ticks, so call this method first
+    /// when the group becomes active again.
     /// </summary>
     public void Wake() => _core.Wake();
 
     /// <summary>
-    /// Whether this peer is a leader with nothing to send. Every peer's log fully matches, all entries are committed
-    /// and applied, and no read, transfer or joint configuration is in progress.
+    /// Whether this peer is a leader with nothing to send. This means that every peer has the leader's complete log,
+    /// all entries are committed and applied, and no read, leadership transfer or joint configuration is in progress.
     /// </summary>
     public bool IsLeaderAtRest => _core.IsLeaderAtRest && !HasReady;
 
@@ -187,11 +187,11 @@ public sealed partial class RawNode
 
     /// <summary>
     /// Reports that an entry is known to be committed. If this peer's log contains the entry, the commit index advances
-    /// to it.
+    /// to that entry.
     /// </summary>
     /// <remarks>
-    /// This lets a follower advance when the last leader has left the group without announcing its commit index. A
-    /// leader ignores the call.
+    /// This method lets a follower advance if the previous leader left the group without announcing the final commit
+    /// index. A leader ignores the call.
     /// </remarks>
     public void LearnCommitted(long index, Term term) => _core.LearnCommitted(index, term);
 

@@ -1,7 +1,7 @@
 namespace Coordinator.Raft;
 
 /// <summary>
-/// The result of a ReadIndex request. After all entries up to <see cref="Index"/> are applied locally, a read is
-/// linearizable for the request that carried <see cref="Context"/>.
+/// The result of a ReadIndex request, which <see cref="Context"/> identifies. The requested read is linearizable once
+/// all entries up to <see cref="Index"/> have been applied locally.
 /// </summary>
 public readonly record struct ReadState(long Index, ReadOnlyMemory<byte> Context);

@@ -55,8 +55,8 @@ internal sealed class ReplicaContext(ReplicaOptions options, PeerKey key, Coordi
     };
 
     /// <summary>
-    /// Returns the entries of the local log that the replicated state has not applied, including entries that are not
-    /// stored yet.
+    /// Returns the local log entries that have not been applied to the replicated state. The result includes entries
+    /// that are not stored yet.
     /// </summary>
     public IEnumerable<Entry> UnappliedEntries()
     {

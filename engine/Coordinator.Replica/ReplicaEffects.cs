@@ -9,8 +9,8 @@ namespace Coordinator.Replica;
 /// The work that the host must perform after one replica turn, such as sending messages and starting writes.
 /// </summary>
 /// <remarks>
-/// The host can do this work in any order, but before the work of a later turn. The instance is reused, so the host
-/// must finish with it before the next turn begins.
+/// The host can perform the items in any order, but must perform them before the work of a later turn. The replica
+/// reuses this object, so the host must finish reading it before the next turn begins.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaEffects
@@ -32,16 +32,16 @@ public sealed class ReplicaEffects
     public long? ReadEpoch { get; internal set; }
 
     /// <summary>
-    /// Snapshot chunks that the host must write. This write does not check the epoch, because the chunks take effect
-    /// only when a later write points to them. The host reports completion through
+    /// Snapshot chunks that the host must write. This write needs no epoch check, because the chunks take effect only
+    /// when a later write makes the snapshot current. The host reports completion through
     /// <see cref="ReplicaMachine.SnapshotWritten(long, long, long?)"/>.
     /// </summary>
     public SnapshotBytes? WriteSnapshot { get; internal set; }
 
     /// <summary>
-    /// A request to activate the peer again, on the condition that no other activation has taken over its row (safety
-    /// rule 4). The host retries the request while the database is unavailable, and reports the outcome through
-    /// <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.
+    /// A request to activate the peer again. The reactivation succeeds only if no other activation has taken over the
+    /// peer's database row (safety rule 4). The host retries the request while the database is unavailable, and reports
+    /// the outcome through <see cref="ReplicaMachine.Reactivated"/> or <see cref="ReplicaMachine.Halt"/>.
     /// </summary>
     public ReactivationRequest? Reactivate { get; internal set; }
 
@@ -52,8 +52,8 @@ public sealed class ReplicaEffects
     public StorageWitness? RecordWitness { get; internal set; }
 
     /// <summary>
-    /// A description of the rollback of this replica's storage, if one was detected in this replica turn. The host
-    /// raises an alarm for it.
+    /// A description of the storage rollback that this replica detected in this turn, or <see langword="null"/> if no
+    /// rollback was detected. The host raises an alarm for a rollback.
     /// </summary>
     public string? WentBack { get; internal set; }
 
@@ -63,8 +63,8 @@ public sealed class ReplicaEffects
     public List<(CommandTicket Ticket, CommandAnswer Answer)> Completed { get; } = [];
 
     /// <summary>
-    /// The acquire requests that have joined a wait queue, each with the log index that identifies its wait. Their
-    /// final results follow later.
+    /// The acquire requests that have joined a wait queue. Each request is paired with the log index that identifies it
+    /// in the queue. The final results of these requests are reported later.
     /// </summary>
     public List<(CommandTicket Ticket, long WaitIndex)> Queued { get; } = [];
 
@@ -86,8 +86,8 @@ public sealed class ReplicaEffects
     public List<ReplicaWarning> Warnings { get; } = [];
 
     /// <summary>
-    /// A log index that a caller has seen but the group does not have, or 0 if there is none. This indicates a
-    /// rollback, for which the host raises an alarm (safety rule 23).
+    /// A log index that a caller has seen but that is missing from the group's log, or 0 if there is no such index. A
+    /// missing index indicates a rollback, so the host raises an alarm (safety rule 23).
     /// </summary>
     public long WitnessedIndex { get; internal set; }
 
@@ -99,7 +99,10 @@ public sealed class ReplicaEffects
     /// </summary>
     public bool Halted { get; internal set; }
 
-    /// <summary>Discards all effects that the database or another peer would observe.</summary>
+    /// <summary>
+    /// Discards the pending messages and storage operations, so that neither the database nor another peer sees any
+    /// effect of this turn.
+    /// </summary>
     internal void DropWork()
     {
         Send.Clear();

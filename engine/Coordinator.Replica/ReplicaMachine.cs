@@ -7,14 +7,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// One replica of one Raft group. It combines Raft, the coordination state and the pending requests, and orders writes
-/// and messages.
+/// One replica of one Raft group. The replica combines Raft, the coordination state and the pending requests. It also
+/// determines the order of storage writes and outgoing messages.
 /// </summary>
 /// <remarks>
-/// The replica is a pure state machine that the host drives in steps called turns. A turn consists of
-/// <see cref="BeginTurn(long, long)"/>, any number of input events and <see cref="EndTurn"/>, which returns the work
-/// for the host as <see cref="ReplicaEffects"/>. No message that depends on a term, vote or log entry is sent before
-/// that state is durable. No command completes before a quorum has stored it.
+/// The replica is a pure state machine. The host drives it in steps called turns. A turn consists of
+/// <see cref="BeginTurn(long, long)"/>, any number of input events and <see cref="EndTurn"/>. The last call returns the
+/// work for the host as <see cref="ReplicaEffects"/>. A message that depends on a term, vote or log entry is sent only
+/// after that state is durable. A command completes only after a quorum has stored it.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReplicaMachine
@@ -45,15 +45,17 @@ public sealed class ReplicaMachine
     private long _tickedUs;
 
     /// <summary>Creates a replica from a peer's stored state.</summary>
-    /// <param name="loaded">The state that was loaded after the new epoch was committed (safety rule 2).</param>
+    /// <param name="loaded">
+    /// The stored state, which must have been loaded after the new epoch was committed (safety rule 2).
+    /// </param>
     /// <param name="nowUs">The monotonic time in microseconds, with an arbitrary origin.</param>
     /// <param name="evidence">
-    /// The data with which the replica checks its storage for a rollback before it takes part in Raft, or
+    /// The data that the replica uses to detect a storage rollback before it takes part in Raft, or
     /// <see langword="null"/> to skip that check.
     /// </param>
     /// <remarks>
-    /// The replica stops immediately if the stored feature level is not supported, and is quarantined if the storage is
-    /// damaged.
+    /// The replica stops immediately if the stored feature level is not supported. The replica is quarantined if the
+    /// storage is damaged.
     /// </remarks>
     /// <exception cref="InvalidDataException">The stored snapshot is invalid.</exception>
     public ReplicaMachine(ReplicaOptions options, LoadedPeer loaded, long nowUs, StorageEvidence? evidence = null)
@@ -143,9 +145,10 @@ public sealed class ReplicaMachine
     /// <summary>
     /// Begins a replica turn, which is one step of input processing that ends with <see cref="EndTurn"/>.
     /// </summary>
-    /// <param name="nowUs">The monotonic time, from the same clock as in the constructor.</param>
+    /// <param name="nowUs">The monotonic time, from the clock that was used for the constructor.</param>
     /// <param name="unixMs">
-    /// The silo's wall-clock time. A leader records it in commands and uses it to reject job runs that are not due.
+    /// The silo's wall-clock time. A leader records this time in commands and uses it to reject job runs that are not
+    /// due.
     /// </param>
     public void BeginTurn(long nowUs, long unixMs)
     {
@@ -236,8 +239,8 @@ public sealed class ReplicaMachine
     /// <summary>Reports that the transport could not reach a peer.</summary>
     public void ReportUnreachable(PeerId peer)
     {
-        // Ignore the report while the replica is quiesced (idle). It has no messages in flight, and the failure of one
-        // silo must not wake all idle groups at once.
+        // Ignore the report while the replica is quiesced (idle). A quiesced replica has no messages in flight, and the
+        // failure of one silo must not wake all idle groups at once.
         if (Service == ServiceState.Running && !IsQuiesced)
             Raft.ReportUnreachable(peer);
     }
@@ -262,8 +265,8 @@ public sealed class ReplicaMachine
 
     /// <summary>
     /// Suspends this replica's election timer for the given time, so that another replica can start the first election.
-    /// This replica still votes, but starts an election only if it is explicitly asked to. The suspension ends early
-    /// when the replica learns of a leader or a new term.
+    /// This replica still votes, but starts an election only on an explicit request. The suspension ends early when
+    /// this replica learns of a leader or a new term.
     /// </summary>
     public void LeaveElection(long forUs) => _elections.Leave(forUs);
 
@@ -280,8 +283,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Requests a leadership transfer. The request is ignored while the target is far behind, and the caller must
-    /// repeat it.
+    /// Requests a leadership transfer. If the target peer's log is far behind, the request is ignored and the caller
+    /// must retry later.
     /// </summary>
     public void TransferLeadership(PeerId to)
     {
@@ -292,16 +295,16 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Submits a command. It completes when its outcome is decided, or is rejected immediately if this replica is not
-    /// the leader.
+    /// Submits a command. The command completes when its outcome is decided. If this replica is not the leader, the
+    /// command is rejected immediately.
     /// </summary>
     public void Submit(CommandTicket ticket)
     {
         ArgumentNullException.ThrowIfNull(ticket);
         if (IsLeader && ticket.Command.AdvanceTime is not null && State.NextDueUs == long.MaxValue)
         {
-            // Nothing can expire, so log time does not need to advance. Complete the command without a log entry
-            // (safety rule 12).
+            // The state has no pending deadlines, so the replicated clock (log time) does not need to advance. Complete
+            // the command without a log entry (safety rule 12).
             _commands.Complete(ticket, new CommandResult());
             return;
         }
@@ -324,8 +327,9 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Requests a snapshot of the replicated state, for example for a backup. The snapshot is taken after a ReadIndex
-    /// round, like a linearizable read, so it contains every write that was acknowledged before the request.
+    /// Requests a snapshot of the replicated state, for example for a backup. Like a linearizable read, the request
+    /// first waits for a Raft ReadIndex round. The snapshot therefore contains every write that was acknowledged before
+    /// the request.
     /// </summary>
     public void Submit(SaveTicket ticket)
     {
@@ -362,8 +366,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Reports the outcome of the in-flight storage write. Any outcome other than committed is treated as unknown and
-    /// suspends the replica until it is reactivated (safety rule 4).
+    /// Reports the outcome of the in-flight storage write. If the write is not known to have committed, its outcome is
+    /// treated as unknown. The replica is then suspended until it is reactivated (safety rule 4).
     /// </summary>
     public void WriteEnded(long epoch, WriteOutcome outcome)
     {
@@ -411,7 +415,7 @@ public sealed class ReplicaMachine
 
     /// <summary>
     /// Reports that the peer's epoch could not be read from the database. The read is retried if a request is waiting
-    /// for it.
+    /// for the result.
     /// </summary>
     public void EpochUnavailable(long asked)
     {
@@ -461,8 +465,8 @@ public sealed class ReplicaMachine
     }
 
     /// <summary>
-    /// Reports that the host has written the durability marker that <see cref="ReplicaEffects.RecordWitness"/> last
-    /// requested. If the replica was waiting for that write at startup, it now starts to take part in Raft.
+    /// Reports that the host has finished the durability marker write that <see cref="ReplicaEffects.RecordWitness"/>
+    /// last requested. A starting replica that was waiting for this write now begins to take part in Raft.
     /// </summary>
     public void WitnessRecorded(StorageMark mark)
     {
@@ -480,8 +484,8 @@ public sealed class ReplicaMachine
     public void WentBack(string why) => _service.WentBack(why);
 
     /// <summary>
-    /// Takes this replica out of service. Pending requests are rejected, or complete with an unknown outcome if they
-    /// may still take effect.
+    /// Takes this replica out of service. Pending requests that may still take effect complete with an unknown outcome.
+    /// All other pending requests are rejected.
     /// </summary>
     public void Halt(ServiceState state, string why) => _service.Halt(state, why);
 
@@ -515,13 +519,13 @@ public sealed class ReplicaMachine
         _peers.ForgetTimes();
     }
 
-    // A quiesced (idle) leader receives no responses from its followers. It still counts as serving, because it wakes
-    // for the next request.
-    private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || IsCompleted);
+    // A quiesced (idle) leader receives no responses from its followers. Such a leader still counts as serving, because
+    // the next request wakes it.
+    private bool IsServing => IsLeader && Raft.CommittedInCurrentTerm && (IsQuiesced || HasRecentResponses);
 
-    // Both a quorum and the database must have responded recently. If the database is stalled, it cannot confirm this
-    // activation's epoch, so neither reads nor writes can complete.
-    private bool IsCompleted => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
+    // Both a quorum and the database must have responded recently. A stalled database cannot confirm this activation's
+    // epoch, so neither reads nor writes could complete.
+    private bool HasRecentResponses => _replica.NowUs - Math.Max(_peers.QuorumHeardUs(), _quiescence.WokenUs) <= _replica.Options.ElectionTimeoutUs
         && _replica.NowUs - _epochs.ConfirmedUs <= 2 * _replica.Options.ElectionTimeoutUs;
 
     private void Tick()
@@ -580,8 +584,8 @@ public sealed class ReplicaMachine
     /// <summary>Processes Raft's output until there is none left.</summary>
     private void DrainRaft()
     {
-        // While the replica checks its storage for a rollback, Raft's only output is the entries that are stored as
-        // committed.
+        // While the replica checks its storage for a rollback, Raft outputs only the stored log entries that are
+        // already committed.
         while (Service is ServiceState.Running or ServiceState.Comparing && Raft.HasReady)
         {
             Ready ready = Raft.Ready();

@@ -33,14 +33,15 @@ public sealed record ReplicaOptions
     public long UncommittedBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum size of the entries that local storage has not confirmed. Above it, the leader's database is too
-    /// slow, so the leader rejects proposals and transfers leadership (safety rule 8).
+    /// The maximum total size of the log entries that local storage has not confirmed yet. Exceeding this size means
+    /// that the leader's database is too slow. The leader then rejects proposals and transfers leadership (safety rule
+    /// 8).
     /// </summary>
     public long UnwrittenBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum size of the log entries that the target of a leadership transfer can still be missing. The limit
-    /// exists because the leader accepts no proposals while the target catches up.
+    /// How far the target of a leadership transfer can lag behind the leader, in bytes of log entries. The limit exists
+    /// because the leader accepts no proposals while the target catches up.
     /// </summary>
     public long HandOverBytesMax { get; init; } = 16 * 1024 * 1024;
 
@@ -50,7 +51,9 @@ public sealed record ReplicaOptions
     /// </summary>
     public long CommandTimeoutUs { get; init; } = 10_000_000;
 
-    /// <summary>The time after which a linearizable read without a quorum is rejected.</summary>
+    /// <summary>
+    /// How long a linearizable read waits for confirmation from a quorum before the read is rejected.
+    /// </summary>
     public long QueryTimeoutUs { get; init; } = 10_000_000;
 
     /// <summary>
@@ -69,8 +72,8 @@ public sealed record ReplicaOptions
     public int SharedRenewalsMin { get; init; } = 4;
 
     /// <summary>
-    /// The target size of one batch of watch events, in bytes. A batch ends after the revision that makes it exceed
-    /// this size.
+    /// The target size of one batch of watch events, in bytes. When a batch exceeds this size, it ends after the last
+    /// event of the current revision.
     /// </summary>
     public int WatchPageBytes { get; init; } = 256 * 1024;
 
@@ -81,21 +84,21 @@ public sealed record ReplicaOptions
     public long PromotionLagMax { get; init; } = 1_000;
 
     /// <summary>
-    /// How long the leader batches keep-alives into one entry. The value must be at most a tenth of the shortest TTL
-    /// (safety rule 12).
+    /// How long the leader collects keep-alives before it writes them as one log entry. The value must be at most a
+    /// tenth of the shortest TTL (safety rule 12).
     /// </summary>
     public long KeepAliveGatherUs { get; init; } = 50_000;
 
     /// <summary>
-    /// The snapshot size that determines how often snapshots are written. A snapshot of up to this size is written
-    /// every <see cref="SnapshotEntries"/> entries. A snapshot that is n times as large is written after n times as
-    /// many entries, where n is at most <see cref="MaxSnapshotStretch"/>.
+    /// The size above which snapshots are written less often. A snapshot of up to this size is written every
+    /// <see cref="SnapshotEntries"/> log entries. For a snapshot that is n times as large, the interval is n times as
+    /// long. The factor n is at most <see cref="MaxSnapshotStretch"/>.
     /// </summary>
     internal const long SmallSnapshotBytes = 8 * 1024 * 1024;
 
     /// <summary>
-    /// The maximum factor by which a large state can lengthen the interval between snapshots. It limits the number of
-    /// entries that a restart must replay, and the size of the in-memory log.
+    /// The maximum factor by which a large state can lengthen the interval between snapshots. This cap limits the size
+    /// of the in-memory log and the number of log entries that a restart must replay.
     /// </summary>
     internal const long MaxSnapshotStretch = 4;
 
@@ -110,8 +113,8 @@ public sealed record ReplicaOptions
     /// that add data.
     /// </summary>
     /// <remarks>
-    /// A snapshot must fit in one buffer, and links between silos carry at most 1 GiB. The difference between this
-    /// limit and 1 GiB is left for in-flight commands, sessions and grants.
+    /// The limit exists because a snapshot must fit in one buffer, and a snapshot sent between silos can be at most 1
+    /// GiB. The rest of that 1 GiB is reserved for in-flight commands, sessions, and held locks and other resources.
     /// </remarks>
     public long ConfigurationBytesMax { get; init; } = ConfigurationLimit;
 
@@ -119,21 +122,21 @@ public sealed record ReplicaOptions
     public const long ConfigurationLimit = 768L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum size of a group's whole state, including sessions, locks, leases and their names. Above it, the
-    /// leader rejects commands that grow the state, for the same reasons as with <see cref="ConfigurationBytesMax"/>.
-    /// Commands that release or delete something are still accepted.
+    /// The maximum size of a group's whole state, including sessions, locks, leases and their names. Above this size,
+    /// the leader rejects commands that grow the state. Commands that release or delete something are still accepted.
+    /// See <see cref="ConfigurationBytesMax"/> for the reasons for the limit.
     /// </summary>
     public long StateBytesMax { get; init; } = 896L * 1024 * 1024;
 
     /// <summary>
-    /// The number of log entries before the latest snapshot that are retained, so that slow followers can catch up
-    /// without a snapshot (safety rule 8).
+    /// How many log entries to keep from before the latest snapshot. These entries let slow followers catch up without
+    /// receiving a snapshot (safety rule 8).
     /// </summary>
     public long TailEntries { get; init; } = 10_000;
 
     /// <summary>
-    /// The maximum total size of the log entries that are retained before the latest snapshot. These entries are all
-    /// held in memory and are read at every start.
+    /// The maximum total size of the log entries to keep from before the latest snapshot. These entries are all held in
+    /// memory and are read at every start.
     /// </summary>
     public long TailBytes { get; init; } = 64L * 1024 * 1024;
 
@@ -161,24 +164,27 @@ public sealed record ReplicaOptions
     /// </summary>
     public long CompactBytesPerWrite { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>The delay after which the commit index is persisted if no other write has included it.</summary>
+    /// <summary>
+    /// How long the replica waits for another storage write to include the new commit index. After this delay, the
+    /// commit index is written on its own.
+    /// </summary>
     public long LazyCommitUs { get; init; } = 1_000_000;
 
     /// <summary>
-    /// The number of election timeouts without a response from its database after which a leader transfers leadership.
-    /// After twice that time, the leader stops sending heartbeats.
+    /// How many election timeouts a leader waits for an unresponsive database before it transfers leadership. After
+    /// twice that time, the leader stops sending heartbeats.
     /// </summary>
     /// <remarks>
-    /// Use at least 2. The leader reads its epoch from the database every half election timeout, and serves reads for
-    /// two election timeouts after that. A value of 0 disables the transfer, for groups whose peers share one database
-    /// and would gain nothing from it.
+    /// To enable the transfer, use at least 2. The leader reads its epoch from the database every half election
+    /// timeout. After each successful epoch read, the leader serves reads for two election timeouts. A value of 0
+    /// disables the transfer. Use 0 if all peers share one database, because a transfer would not help.
     /// </remarks>
     public int StorageBudgetElections { get; init; } = 2;
 
     /// <summary>
-    /// The interval at which the durability marker is updated with the latest write sequence number. The marker cannot
-    /// detect a rollback that loses only the writes since its last update and stays on the same PostgreSQL timeline.
-    /// Only other peers can detect such a rollback.
+    /// The interval at which the durability marker is updated with the latest write sequence number. The marker can
+    /// miss a rollback that loses only the writes made since the marker's last update. If the PostgreSQL timeline also
+    /// stays the same, only other peers can detect that rollback.
     /// </summary>
     public long WitnessIntervalUs { get; init; } = 1_000_000;
 
@@ -202,9 +208,10 @@ public sealed record ReplicaOptions
     public long CheckIntervalUs { get; init; } = 1_000_000;
 
     /// <summary>
-    /// The number of election timeouts without requests or pending work after which a group stops its timers and
-    /// heartbeats, which is called quiescing (safety rule 24). A value of 0 disables quiescing. A host that does not
-    /// report leader failures must use 0, because nothing would wake the followers.
+    /// How many election timeouts a group must be idle before it quiesces (safety rule 24). A group is idle if it has
+    /// no requests or pending work. A quiesced group stops its timers and heartbeats. A value of 0 disables quiescing.
+    /// A host that does not report leader failures must use 0, because nothing would wake the followers after such a
+    /// failure.
     /// </summary>
     public int QuiesceElections { get; init; }
 

@@ -22,7 +22,8 @@ public enum ServiceState
     Suspended,
 
     /// <summary>
-    /// The replica must not participate, because its storage lost the peer's row, was rolled back or is damaged.
+    /// The replica must not participate in its group, because the peer's database row is missing or the storage was
+    /// rolled back or damaged.
     /// </summary>
     Quarantined,
 
@@ -33,10 +34,12 @@ public enum ServiceState
     Stopped,
 }
 
-/// <summary>A replica's view of itself and its group at the end of a replica turn.</summary>
+/// <summary>
+/// A replica's view of itself and its group after the replica has processed a batch of inputs (a turn).
+/// </summary>
 /// <param name="IsReady">
-/// Whether the replica can serve requests. It must be the leader, have a responsive quorum and have committed an entry
-/// in its term.
+/// Whether the replica can serve requests. The replica must be the leader, have a responsive quorum and have committed
+/// an entry in its term.
 /// </param>
 /// <param name="StoredCommitIndex">
 /// The commit index in storage, which the replica would start from after a restart.

@@ -24,7 +24,10 @@ public abstract record ReplicaWarning
     /// </summary>
     public sealed record StorageStalled(long StalledUs) : ReplicaWarning;
 
-    /// <summary>The interval between two ticks was so long that the followers may soon elect another leader.</summary>
+    /// <summary>
+    /// The interval between two of the leader's timer ticks was so long that the followers may soon elect another
+    /// leader.
+    /// </summary>
     public sealed record HeartbeatLate(long IntervalUs, long ElectionTimeoutUs) : ReplicaWarning;
 
     /// <summary>

@@ -6,8 +6,9 @@ using Microsoft.CodeAnalysis.Operations;
 namespace Coordinator.Client.Analyzers;
 
 /// <summary>
-/// Reports a handle that is discarded without being disposed, because its lock would stay held until the handle is
-/// garbage-collected. A handle that is passed to other code is not reported, because that code might dispose it.
+/// Reports a lock handle that is discarded without being disposed. The lock would stay held until the handle is
+/// garbage-collected. A handle that is passed to other code is not reported, because that code might dispose the
+/// handle.
 /// </summary>
 [DiagnosticAnalyzer(LanguageNames.CSharp)]
 public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
@@ -81,14 +82,15 @@ public sealed class DroppedHandleAnalyzer : DiagnosticAnalyzer
     }
 
     /// <summary>
-    /// Returns whether the call acquires a lease without automatic renewal, which other processes can manage by its
-    /// name and ID.
+    /// Returns whether the call acquires a lease without automatic renewal. Other processes can manage such a lease by
+    /// its name and ID.
     /// </summary>
     private static bool IsManuallyRenewed(IInvocationOperation acquire) => acquire.Arguments.Any(
         argument => argument is { Parameter.Name: "renews", Value.ConstantValue: { HasValue: true, Value: false } });
 
     /// <summary>
-    /// Returns the enclosing operation that yields the same value, such as an await, a conversion or a blocking wait.
+    /// Returns the parent operation if the parent only passes the value through, as an await, a conversion or a
+    /// blocking wait does.
     /// </summary>
     private static IOperation? NextOf(IOperation value) => value.Parent switch
     {

@@ -9,7 +9,7 @@ public static class CoordinatorClientBuilderExtensions
 {
     /// <summary>
     /// Registers the <see cref="CoordinatorClient"/> from <see cref="CoordinatorGrainExtensions.GetCoordinator"/> as a
-    /// singleton service. Its session ends when the Orleans client stops.
+    /// singleton service. The Coordinator client's session ends when the Orleans client stops.
     /// </summary>
     /// <param name="builder">The Orleans client builder.</param>
     /// <returns>The builder, so that calls can be chained.</returns>
@@ -27,9 +27,9 @@ public static class CoordinatorClientBuilderExtensions
 /// </summary>
 internal sealed class CoordinatorClientEnd(IServiceProvider services) : ILifecycleParticipant<IClusterClientLifecycle>
 {
-    // Application code can use either IClusterClient or IGrainFactory, and each has its own Coordinator client. Both
-    // are resolved only at shutdown to avoid a circular dependency, because the Orleans client depends on this
-    // lifecycle participant.
+    // Application code can use either IClusterClient or IGrainFactory, and each has its own Coordinator client. Resolve
+    // these two services only at shutdown. Resolving them earlier would create a circular dependency, because the
+    // Orleans client depends on this class.
     private IEnumerable<IGrainFactory> Factories =>
         [services.GetRequiredService<IClusterClient>(), services.GetRequiredService<IGrainFactory>()];
 

@@ -16,11 +16,12 @@ public static class CoordinatorGrainExtensions
     private static readonly ConditionalWeakTable<IGrainFactory, OpenCalls> Calls = [];
 
     /// <summary>
-    /// Gets the shared Coordinator client of a grain factory, which communicates through grain calls.
+    /// Gets the shared Coordinator client of a grain factory. The client communicates through grain calls.
     /// </summary>
     /// <remarks>
-    /// The client is created on first use and shared by all users of the grain factory, so do not dispose it. Its
-    /// session ends when the silo or Orleans client that called <c>UseCoordinator</c> stops.
+    /// The client is created on first use and is shared by all users of the grain factory, so do not dispose it. If the
+    /// silo or Orleans client was configured with <c>UseCoordinator</c>, the session ends when that silo or Orleans
+    /// client stops.
     /// </remarks>
     /// <param name="grains">The grain factory.</param>
     /// <returns>The shared client.</returns>
@@ -46,12 +47,12 @@ public static class CoordinatorGrainExtensions
     }
 
     /// <summary>
-    /// Waits up to a few seconds until the Coordinator connections of a grain factory have closed and their last grain
-    /// calls have completed.
+    /// Waits up to a few seconds for a grain factory's Coordinator connections to close and for their last grain calls
+    /// to complete.
     /// </summary>
     /// <param name="isAlone">
-    /// Whether this is the only silo. If it is not, a connection might belong to another silo and never close, so the
-    /// wait is shorter.
+    /// Whether this is the only silo. With several silos, the wait is shorter, because a connection might belong to
+    /// another silo and never close.
     /// </param>
     internal static Task DrainAsync(this IGrainFactory grains, bool isAlone) =>
         Calls.GetOrCreateValue(grains).DrainAsync(isAlone ? OpenCalls.WaitTimeout : OpenCalls.WaitTimeout / 10);
@@ -66,9 +67,9 @@ public static class CoordinatorGrainExtensions
         !Reaches.TryGetValue(grains, out Func<bool>? reaches) || reaches();
 
     /// <summary>
-    /// Disposes the client from <see cref="GetCoordinator"/>, if one exists, so that other clients do not have to wait
-    /// for its session to expire. Call this method while grains are still reachable. Later calls to
-    /// <see cref="GetCoordinator"/> return the disposed client.
+    /// Disposes the shared client from <see cref="GetCoordinator"/>, if that client was created. Disposal closes the
+    /// session, so other clients do not have to wait for the session to expire. Call this method while grains are still
+    /// reachable. Later calls to <see cref="GetCoordinator"/> return the disposed client.
     /// </summary>
     internal static async Task EndCoordinatorAsync(this IGrainFactory grains)
     {
@@ -82,8 +83,8 @@ public static class CoordinatorGrainExtensions
 
     private static Task<WebSocket> OpenSocketAsync(IGrainFactory grains)
     {
-        // Create the socket, which counts it as open, before checking whether a silo is reachable. A silo that starts
-        // to stop at this moment then waits for the socket.
+        // Create the socket before checking whether a silo is reachable. Creating the socket registers it as open, so a
+        // silo that begins to stop at this moment waits for the socket to close.
         GrainSocket socket = new(grains, Calls.GetOrCreateValue(grains));
         if (grains.ReachesOthers())
             return Task.FromResult<WebSocket>(socket);

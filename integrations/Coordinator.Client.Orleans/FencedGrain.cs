@@ -4,12 +4,12 @@ using Orleans.Placement;
 
 namespace Coordinator.Client.Orleans;
 
-/// <summary>A base class for grains that are guaranteed to have only one activation that writes.</summary>
+/// <summary>A base class for grains that must have only one activation that writes state.</summary>
 /// <remarks>
 /// <para>Orleans guarantees a single activation only while cluster membership is stable. This grain acquires a lock
-/// before its state is read, holds the lock while it is active, and deactivates when the lock is lost. It stores the
-/// lock's fencing token with its state, so an activation that has not yet noticed the loss cannot overwrite the state
-/// of a later activation.</para>
+/// before its state is read, holds the lock while the grain is active, and deactivates when the lock is lost. The grain
+/// stores the lock's fencing token with its state. An old activation therefore cannot overwrite a newer activation's
+/// state, even before the old activation notices that its lock is lost.</para>
 /// <para>As in any grain, awaits must continue on the grain's scheduler. For a grain with a single state, derive from
 /// <see cref="FencedGrain{T}"/> instead of <see cref="Grain{TGrainState}"/>.</para>
 /// </remarks>
@@ -32,18 +32,18 @@ public abstract class FencedGrain : Grain
 
     /// <summary>Gets the name of the grain's lock. The default is <c>grain/</c> followed by the grain ID.</summary>
     /// <remarks>
-    /// The name is read before any state is loaded. If you change the name in a cluster with several groups,
-    /// <see cref="FencingToken"/> can become lower than before.
+    /// The name is read before any state is loaded. In a cluster with several Raft groups, changing the name can cause
+    /// <see cref="FencingToken"/> to decrease.
     /// </remarks>
     protected virtual string FenceName => $"grain/{this.GetGrainId()}";
 
     /// <summary>
-    /// Gets the maximum time that an activation waits for the previous activation to release the lock or for its
-    /// session to expire. The default is 20 seconds.
+    /// Gets the maximum time that an activation waits for the grain's lock. The default is 20 seconds.
     /// </summary>
     /// <remarks>
-    /// If the wait times out, the activation and the calls that are waiting for it fail. Orleans allows 30 seconds for
-    /// an activation.
+    /// The lock becomes free when the previous activation releases it or when that activation's session expires. If the
+    /// wait times out, the new activation fails, and so do its pending calls. Orleans allows 30 seconds for an
+    /// activation.
     /// </remarks>
     protected virtual TimeSpan FencePatience => TimeSpan.FromSeconds(20);
 

@@ -3,12 +3,10 @@ using Orleans;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// The persisted state of a <see cref="FencedGrain"/>, which consists of a value and the fencing token of the
-/// activation that wrote it.
+/// The persisted state of a <see cref="FencedGrain"/>. The state consists of a value and the fencing token of the
+/// activation that wrote the value.
 /// </summary>
-/// <remarks>
-/// The stored token only increases, as long as the name and the cluster of the grain's lock do not change.
-/// </remarks>
+/// <remarks>The stored token never decreases, unless the grain's lock is renamed or moved to another cluster.</remarks>
 /// <typeparam name="T">The type of the value.</typeparam>
 [GenerateSerializer]
 [Alias("Coordinator.FencedState`1")]

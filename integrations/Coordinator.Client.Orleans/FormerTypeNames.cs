@@ -4,9 +4,9 @@ using Orleans.Serialization;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// Makes Orleans storage providers write the state of fenced grains with the assembly name Coordinator.Client, which
-/// early versions used, so that an application can downgrade to those versions. <see cref="MovedTypes"/> reads that
-/// name.
+/// Makes Orleans storage providers write the old assembly name, Coordinator.Client, in the state of fenced grains.
+/// Early versions expect that name, so writing it lets an application downgrade to those versions.
+/// <see cref="MovedTypes"/> resolves the old name when the state is read.
 /// </summary>
 internal sealed class FormerTypeNames(ISerializationBinder names) : ISerializationBinder
 {

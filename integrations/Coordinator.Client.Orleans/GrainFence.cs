@@ -6,9 +6,10 @@ using Orleans.Runtime;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// The lock of one activation of a fenced grain. Invariant: the lock is held from before any state is read until the
-/// grain has been notified of its deactivation. Acquiring it in <see cref="Grain.OnActivateAsync"/> would be too late,
-/// because Orleans reads the state first and the grain could miss the previous holder's last writes.
+/// The lock of one activation of a fenced grain. Invariant: the lock is acquired before any state is read, and is held
+/// until the grain has been notified of its deactivation. Acquiring the lock in <see cref="Grain.OnActivateAsync"/>
+/// would be too late. Orleans reads the state before that call, so the grain could miss the previous holder's last
+/// writes.
 /// </summary>
 internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipant
 {
@@ -24,8 +25,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     private bool _hasMigrated;
 
     /// <summary>
-    /// Initializes the instance and subscribes it to the grain's lifecycle. It is called from the grain's constructor,
-    /// so the delegates are not evaluated until activation starts.
+    /// Initializes the instance and subscribes it to the grain's lifecycle. The grain's constructor calls this
+    /// constructor, so the delegates are not invoked until activation starts.
     /// </summary>
     public GrainFence(Grain grain, Func<IGrainFactory> grains, Func<string> name, Func<TimeSpan> timeout)
     {
@@ -64,8 +65,8 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
         await _lost.DisposeAsync().ConfigureAwait(true);
         if (_lock is { } held)
         {
-            // If no silo can confirm the release, as when the last silo stops, the end of the session releases the
-            // lock.
+            // Do not wait for the release if no silo can confirm it, for example when the last silo stops. The lock is
+            // then released when the session ends.
             TimeSpan timeout = _grains().ReachesOthers() ? ReleaseTimeout : TimeSpan.Zero;
             await held.ReleaseAsync(cancellationToken).WaitAsync(timeout, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
@@ -84,14 +85,14 @@ internal sealed class GrainFence : ILifecycleObserver, IGrainMigrationParticipan
     public async Task WriteAsync<T>(FencedState<T> state, T value, Func<Task> write)
     {
         ThrowIfLost();
-        // Comparing with the token in the loaded state is safe, because the storage rejects a write if the state has
-        // changed since it was read. A higher stored token does not prove that a newer activation exists. It can come
-        // from another cluster, or from another Raft group if the lock was renamed. In that case, query the cluster to
-        // check whether the lock is still held.
+        // Comparing this activation's fencing token with the token in the loaded state is safe, because the storage
+        // provider rejects a write if the state has changed since it was read. A higher stored token does not prove
+        // that a newer activation exists. The token can come from another cluster, or from another Raft group if the
+        // lock was renamed. If the stored token is higher, query the cluster to check whether this activation still
+        // holds the lock.
         if (state.Token > Token)
             _isHeldInLog = Lock.IsHeldInLogAsync(CancellationToken.None);
-        // Update the state before the first await, because interleaved calls of a reentrant grain continue from the
-        // current state.
+        // Update the state before the first await, so that interleaved calls to a reentrant grain see the new value.
         state.Token = Token;
         state.Value = value;
         if (await _isHeldInLog.ConfigureAwait(true) != true)

@@ -6,8 +6,8 @@ using Orleans;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// The client side of a connection over grain calls, exposed as a WebSocket. Invariant: a failed call ends the
-/// connection, because it is unknown whether its message arrived.
+/// The client side of a connection over grain calls, exposed as a WebSocket. Invariant: a failed grain call ends the
+/// connection, because the client cannot know whether the message arrived.
 /// </summary>
 internal sealed class GrainSocket : WebSocket
 {
@@ -20,8 +20,8 @@ internal sealed class GrainSocket : WebSocket
     private int _hasEnded;
     private WebSocketState _state = WebSocketState.Open;
 
-    /// <summary>Creates a connection to a new connection grain.</summary>
-    /// <param name="calls">Tracks the connection until it ends, and each of its calls.</param>
+    /// <summary>Creates a connection that a new connection grain serves.</summary>
+    /// <param name="calls">Tracks the open connection and its pending grain calls.</param>
     public GrainSocket(IGrainFactory grains, OpenCalls calls)
     {
         _grains = grains;

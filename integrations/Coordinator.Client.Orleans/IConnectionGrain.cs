@@ -24,8 +24,8 @@ public interface IConnectionGrain : IGrainWithGuidKey
     /// <summary>Waits a few seconds for the next message to the client.</summary>
     /// <param name="number">The zero-based sequence number of the message.</param>
     /// <returns>
-    /// The message, <see langword="null"/> if none is available yet and the client must call again, or an empty array
-    /// if the connection has ended.
+    /// The message. A <see langword="null"/> result means that no message is available yet and the client must call
+    /// again. An empty array means that the connection has ended.
     /// </returns>
     [Alias("Receive")]
     [ResponseTimeout("00:00:30")]

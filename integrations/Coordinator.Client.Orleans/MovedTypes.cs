@@ -6,9 +6,9 @@ using Orleans.Serialization.TypeSystem;
 namespace Coordinator.Client.Orleans;
 
 /// <summary>
-/// Resolves the type of grain state that was stored when <see cref="FencedState{T}"/> was still in the
-/// Coordinator.Client assembly. This is needed because Orleans storage providers store type and assembly names with the
-/// values. The resolved type is subject to the normal type filters.
+/// Resolves the old type name in grain state that was stored while <see cref="FencedState{T}"/> was in the
+/// Coordinator.Client assembly. This class is needed because Orleans storage providers store type and assembly names
+/// with the values. The resolved type is subject to the normal type filters.
 /// </summary>
 internal sealed partial class MovedTypes(IServiceProvider services) : ITypeConverter
 {

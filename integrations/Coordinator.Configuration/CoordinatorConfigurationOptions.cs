@@ -12,10 +12,10 @@ public sealed class CoordinatorConfigurationOptions
 
     /// <summary>
     /// Gets or sets the name of the configuration section that configures the connection to Coordinator. The section is
-    /// read from the configuration sources that were added before this one.
+    /// read from the configuration sources that were added before the Coordinator source.
     /// </summary>
     /// <remarks>
-    /// The section can contain each option of <see cref="CoordinatorClientOptions"/> by name, such as
+    /// The section can set any option of <see cref="CoordinatorClientOptions"/> by name, such as
     /// "Coordinator:Endpoints".
     /// </remarks>
     /// <value>The default is "Coordinator".</value>
@@ -28,8 +28,8 @@ public sealed class CoordinatorConfigurationOptions
     public Action<CoordinatorClientOptions>? ConfigureClient { get; set; }
 
     /// <summary>
-    /// Gets or sets a value indicating whether the application starts without these settings if they cannot be read in
-    /// time. They are then loaded as soon as they become available.
+    /// Gets or sets a value indicating whether the application starts even if the settings cannot be read from
+    /// Coordinator in time. The settings are then loaded as soon as they become available.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
     public bool Optional { get; set; }

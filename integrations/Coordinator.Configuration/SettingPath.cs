@@ -54,8 +54,8 @@ internal static class SettingPath
     }
 
     /// <summary>
-    /// Returns whether the name can be used as one segment of a key, which requires that it is valid and contains
-    /// neither '/' nor "__".
+    /// Returns whether the name can be used as one segment of a key. The name must be valid and must contain neither
+    /// '/' nor "__".
     /// </summary>
     public static bool IsPart(string name) =>
         !name.Contains('/') && !name.Contains("__", StringComparison.Ordinal) && ResourceName.Problem(name) is null;

@@ -32,16 +32,16 @@ internal static class Output
     public static void AddOptions(RootCommand root) => root.Add(Json);
 
     /// <summary>
-    /// Replaces the console writer with one that throws on a broken pipe. .NET's writer ignores it, so a command with
-    /// endless output would never exit.
+    /// Replaces the console writer with a writer that throws on a broken pipe. .NET's default writer ignores broken
+    /// pipes, so a command with endless output would never exit.
     /// </summary>
     public static void EnableBrokenPipeDetection()
     {
         if (OperatingSystem.IsWindows() || !Console.IsOutputRedirected)
             return;
         FileStream output = new(new SafeFileHandle(1, ownsHandle: false), FileAccess.Write, bufferSize: 0);
-        // Keep the default console writer if the output is a file. Only that writer advances the file offset, which may
-        // be shared with other processes.
+        // Keep the default console writer if the output is a file. Only the default writer advances the file offset,
+        // and other processes may share that offset.
         if (!output.CanSeek)
             Console.SetOut(new StreamWriter(output) { AutoFlush = true });
     }
@@ -51,8 +51,8 @@ internal static class Output
     public static bool IsJson(ParseResult parsed) => parsed.GetValue(Json);
 
     /// <summary>
-    /// Returns an encoder that leaves Unicode unescaped, unless the output uses a legacy code page that would lose
-    /// characters, as Windows consoles do.
+    /// Returns a JSON encoder for the output encoding. Non-ASCII characters are escaped only if the output uses a
+    /// legacy code page that cannot represent them, as Windows consoles do.
     /// </summary>
     internal static JavaScriptEncoder EncoderFor(Encoding output) =>
         output.CodePage is 65001 or 1200 or 1201 or 12000 or 12001 ? JavaScriptEncoder.UnsafeRelaxedJsonEscaping : JavaScriptEncoder.Default;

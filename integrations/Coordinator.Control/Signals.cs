@@ -74,8 +74,8 @@ internal sealed class Signals : IDisposable
         lock (_lock)
         {
             _hasEnded = true;
-            // If there was no signal, or the child process outlived the signal, any processes that it left running are
-            // meant to continue and are not waited for.
+            // Do not wait for remaining descendants if there was no signal or the child process survived the signal. In
+            // those cases, the descendants are meant to keep running.
             if (Received == 0 || _family is null)
                 return [];
             if (_family.Living(_reported).Count > 0 || Stopwatch.GetElapsedTime(Volatile.Read(ref _lastAt)) < EndsWithin)

@@ -9,8 +9,9 @@ namespace Coordinator.DistributedLock;
 internal static class Calls
 {
     /// <summary>
-    /// Blocks until a client call completes, and translates its exception. It blocks on the client's task directly,
-    /// because an async wrapper method would continue on the thread pool, which blocked callers can starve.
+    /// Blocks until a client call completes, and translates any exception. The method blocks on the client's task
+    /// directly. An async wrapper method would need a thread pool thread to continue, and blocked callers can starve
+    /// the thread pool.
     /// </summary>
     public static T Result<T>(Task<T> call)
     {

@@ -25,8 +25,8 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
     /// connects to an endpoint.
     /// </summary>
     /// <remarks>
-    /// All providers for the same endpoint in the process share one client. Disposing the last of them disposes the
-    /// client and releases all of its locks.
+    /// Within a process, all providers for the same endpoint share one client. Disposing the last of these providers
+    /// disposes the client and releases all of the client's locks.
     /// </remarks>
     /// <param name="endpoint">The HTTP or HTTPS address of a server.</param>
     public CoordinatorDistributedSynchronizationProvider(string endpoint)
@@ -136,15 +136,15 @@ public sealed class CoordinatorDistributedSynchronizationProvider :
         All(names).TryAcquireAsync(timeout, cancellationToken);
 
     /// <summary>
-    /// Releases this provider's reference to the shared client, which is disposed with its last provider. A client that
-    /// was passed to the constructor is not disposed.
+    /// Releases this provider's reference to the shared client. The shared client is disposed when no provider uses it
+    /// anymore. A client that was passed to the constructor is not disposed.
     /// </summary>
     /// <returns>A task that represents the asynchronous operation.</returns>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _shared, null)?.DisposeAsync() ?? ValueTask.CompletedTask;
 
     /// <summary>
-    /// Releases this provider's reference to the shared client, which is disposed with its last provider. A client that
-    /// was passed to the constructor is not disposed.
+    /// Releases this provider's reference to the shared client. The shared client is disposed when no provider uses it
+    /// anymore. A client that was passed to the constructor is not disposed.
     /// </summary>
     public void Dispose() => Interlocked.Exchange(ref _shared, null)?.Dispose();
 

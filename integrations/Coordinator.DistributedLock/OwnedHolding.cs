@@ -9,9 +9,9 @@ internal interface IOwner
 }
 
 /// <summary>
-/// Owns the Coordinator handle behind a DistributedLock handle until it is disposed. DistributedLock guarantees that an
-/// abandoned handle is released when it is garbage-collected. Here, that happens only after the application has also
-/// dropped all references to the Coordinator handle.
+/// Owns the Coordinator handle that a DistributedLock handle wraps, until this object is disposed. DistributedLock
+/// guarantees that the lock of an abandoned handle is released by garbage collection. In this implementation, the lock
+/// is released only after the application has also dropped all references to the Coordinator handle.
 /// </summary>
 internal sealed class OwnedHolding<THolding>(THolding holding) : IAsyncDisposable, IDisposable
     where THolding : HoldingHandle

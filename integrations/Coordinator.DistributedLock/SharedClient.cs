@@ -3,9 +3,9 @@ using Coordinator.Client;
 namespace Coordinator.DistributedLock;
 
 /// <summary>
-/// The reference-counted client that all providers for one address share, because an application might create a
-/// provider for each use. The client is disposed with the last provider, so the locks of other providers stay held.
-/// This class is thread-safe.
+/// A reference-counted client that all providers for one address share, because an application might create a new
+/// provider for each use. The client is disposed only when the last provider is disposed, so disposing one provider
+/// does not release the locks of the other providers. This class is thread-safe.
 /// </summary>
 internal sealed class SharedClient : IAsyncDisposable, IDisposable
 {

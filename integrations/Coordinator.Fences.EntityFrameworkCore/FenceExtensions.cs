@@ -42,13 +42,13 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// Creates the fence function and its table in the <c>coordinator</c> schema of the context's database, if they do
-    /// not exist.
+    /// Creates the SQL function that verifies fencing tokens, and the table that the function uses, if they do not
+    /// exist. Both are created in the <c>coordinator</c> schema of the context's database.
     /// </summary>
     /// <remarks>
-    /// The method is safe to call at every startup and from several instances at once. Only the role that installs the
-    /// function can call it, until that role grants access to others. To install the fences in a migration, use
-    /// <see cref="NpgsqlFences.InstallScript"/>.
+    /// The method is safe to call at every startup and from several instances at once. Only the database role that
+    /// installs the function can call it, until that role grants access to other roles. To install the function and
+    /// table in a migration, use <see cref="NpgsqlFences.InstallScript"/>.
     /// </remarks>
     /// <param name="database">The database of the context.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
@@ -70,12 +70,12 @@ public static class FenceExtensions
     }
 
     /// <summary>
-    /// Begins a scope in which all contexts with <see cref="UseFences(DbContextOptionsBuilder)"/> save changes only if
-    /// the handle still holds its lock.
+    /// Begins a scope in which changes are saved only if the handle still holds its lock. The scope affects all
+    /// contexts that are configured with <see cref="UseFences(DbContextOptionsBuilder)"/>.
     /// </summary>
     /// <remarks>
     /// The scope applies to the calling method and the code that it calls, including asynchronous code. In an
-    /// asynchronous iterator, it applies only until the next <c>yield return</c>.
+    /// asynchronous iterator, the scope applies only until the next <c>yield return</c>.
     /// </remarks>
     /// <param name="handle">The handle of the lock.</param>
     /// <returns>The scope, which ends when it is disposed.</returns>

@@ -12,14 +12,14 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
 /// Verifies (asserts) the fencing tokens of the active <see cref="FenceScope"/> instances at the start of the
-/// transaction in which <c>SaveChanges</c> writes. Invariant: no change is sent in a transaction that has not asserted
-/// the tokens.
+/// transaction that <c>SaveChanges</c> uses. Invariant: a transaction sends changes only after it has asserted the
+/// tokens.
 /// </summary>
 /// <remarks>
-/// If there is no transaction, the interceptor makes Entity Framework Core begin one and asserts the tokens as soon as
-/// it has started. An execution strategy therefore retries the assertion together with the changes. Retrying strategies
-/// would reject a transaction that the interceptor began itself. The scopes are checked again before each command,
-/// because a scope might have begun or ended by then.
+/// If there is no transaction, the interceptor makes Entity Framework Core begin one, and asserts the tokens as soon as
+/// that transaction has started. An execution strategy therefore retries the assertion together with the changes. The
+/// interceptor does not begin the transaction directly, because retrying strategies would reject such a transaction.
+/// The scopes are checked again before each command, because a scope might have begun or ended by then.
 /// </remarks>
 internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionInterceptor, IDbCommandInterceptor
 {
@@ -183,9 +183,9 @@ internal sealed class FenceInterceptor : SaveChangesInterceptor, IDbTransactionI
     }
 
     /// <summary>
-    /// Associates a newly started transaction with a <c>SaveChanges</c> call. If another interceptor aborted that call,
-    /// the transaction might be unrelated to it, so locks that have been released since are skipped. If the transaction
-    /// does belong to the call, a released lock still causes its first command to be rejected.
+    /// Associates a newly started transaction with a <c>SaveChanges</c> call. Locks that have since been released are
+    /// skipped, because another interceptor might have aborted the call and the transaction might then be unrelated. If
+    /// the transaction does belong to the call, a released lock still makes the call's first command fail.
     /// </summary>
     /// <returns>The locks whose fencing tokens must be verified in the transaction.</returns>
     private static HoldingHandle[] Begin(DbContext context, FencedSave save, DbTransaction transaction)

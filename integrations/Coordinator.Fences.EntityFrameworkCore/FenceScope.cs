@@ -9,8 +9,8 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 /// of code or one context.
 /// </summary>
 /// <remarks>
-/// Scopes can be nested. Work that starts inside a scope stays fenced after the scope ends, so that it cannot write
-/// after the lock has been released.
+/// Scopes can be nested. Work that starts inside a scope is still checked after the scope ends. That work therefore
+/// cannot write after the lock has been released.
 /// </remarks>
 public sealed class FenceScope : IDisposable
 {

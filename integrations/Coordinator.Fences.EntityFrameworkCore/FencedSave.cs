@@ -5,16 +5,19 @@ namespace Coordinator.Fences.EntityFrameworkCore;
 
 /// <summary>
 /// The state of a <c>SaveChanges</c> call that is presumed to be in progress. The call might already have ended,
-/// because Entity Framework Core does not report when another interceptor aborts it.
+/// because Entity Framework Core does not report when another interceptor aborts a call.
 /// </summary>
 /// <param name="handles">
-/// The handles of the scopes in which the call began. The scopes can end before the call does if a method returns the
-/// task without awaiting it.
+/// The handles of the scopes in which the call began. If a method returns the save task without awaiting it, the scopes
+/// can end before the call ends.
 /// </param>
 /// <param name="use">Identifies one use of the context, because a pool reuses context instances.</param>
-/// <param name="behaviorBefore">The context's transaction behavior before the fence changed it.</param>
+/// <param name="behaviorBefore">
+/// The context's transaction behavior before the fence interceptor changed that setting.
+/// </param>
 /// <param name="around">
-/// The outer <c>SaveChanges</c> call whose interceptor started this one, or <see langword="null"/> if there is none.
+/// The outer <c>SaveChanges</c> call if this call is nested, or <see langword="null"/> otherwise. A call is nested when
+/// an interceptor of another call starts it.
 /// </param>
 internal sealed class FencedSave(
     HoldingHandle[] handles, DbContextId use, AutoTransactionBehavior behaviorBefore, FencedSave? around)

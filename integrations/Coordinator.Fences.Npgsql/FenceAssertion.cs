@@ -8,11 +8,11 @@ namespace Coordinator.Fences.Npgsql;
 /// resources are processed in a fixed order, so that all callers lock the fence rows in the same order.
 /// </summary>
 /// <remarks>
-/// Comparing tokens is not sufficient in two cases. First, tokens of different clusters are not comparable, so a
-/// database that two clusters write to can have seen higher tokens than the older cluster grants. Second, for shared
-/// locks and semaphores, the floor is the earliest holder's token, which does not show that a later holder has been
-/// replaced. In both cases, the holder's own cluster is queried while the rows are locked. If the resource is still
-/// held at that point, no successor can have written.
+/// Comparing tokens is not sufficient in two cases. First, tokens of different clusters are not comparable. If two
+/// clusters share a database, the database can contain higher tokens than the older cluster grants. Second, the token
+/// floor of a shared lock or semaphore is the earliest holder's token. That floor does not change when a later holder
+/// is replaced. In both cases, this class queries the holder's own cluster while the rows are locked. If the resource
+/// is still held at that point, no successor can have written.
 /// </remarks>
 internal sealed record FenceAssertion(string[] Resources, long Token, long Floor)
 {
@@ -87,8 +87,9 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
             }
             catch (PostgresException e) when (e.SqlState == NpgsqlFences.RefusedSqlState)
             {
-                // The database rejected the token. Roll back to release the row locks before first querying the
-                // cluster, so that other transactions do not wait for a cluster that might be unavailable.
+                // The database rejected the token. Before querying the cluster, roll back to the savepoint to release
+                // the row locks. Otherwise, other transactions would have to wait for a cluster that might be
+                // unavailable.
                 await RunAsync(new($"ROLLBACK TO SAVEPOINT {Savepoint}"), new($"RELEASE SAVEPOINT {Savepoint}")).ConfigureAwait(false);
                 if (await IsHeldInLogAsync().ConfigureAwait(false) == true)
                 {
@@ -143,7 +144,7 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
     };
 
     /// <summary>
-    /// Verifies that the transaction is active on the connection. Npgsql does not check this, and outside a transaction
+    /// Verifies that the transaction is active on the connection, which Npgsql does not check. Without a transaction,
     /// the fence's row locks would be released before the caller writes.
     /// </summary>
     private static void RequireOpen(NpgsqlTransaction? transaction, NpgsqlConnection connection)

@@ -4,12 +4,12 @@ using Npgsql;
 namespace Coordinator.Fences.Npgsql;
 
 /// <summary>
-/// Provides fencing token checks (fences) for PostgreSQL 14 and later. A transaction presents (asserts) its lock's
-/// fencing token, and is rejected if a later holder of the lock has already presented its own.
+/// Provides fencing token checks (fences) for PostgreSQL 14 and later. A transaction presents (asserts) the fencing
+/// token of its lock. The transaction is rejected if a later holder of the lock has already presented a token.
 /// </summary>
 /// <remarks>
 /// If two committed transactions have asserted the same resource, the fencing token of the later transaction is never
-/// below the token floor of the earlier one.
+/// below the token floor of the earlier transaction.
 /// </remarks>
 public static class NpgsqlFences
 {

@@ -100,8 +100,8 @@ public static class CoordinatorServiceCollectionExtensions
             options.Configure(configure);
         options.PostConfigure<ILoggerFactory>((read, loggers) => read.LoggerFactory ??= loggers);
         services.AddSingleton<IValidateOptions<CoordinatorClientOptions>>(new ClientOptionsValidation(name, section?.Path));
-        // An explicitly registered client replaces the client that was registered automatically because the
-        // application's silo hosts Coordinator.
+        // If the application's silo hosts Coordinator, a client was registered automatically. An explicitly registered
+        // client replaces that client.
         if (key is null && services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
             services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
         if (key is null)

@@ -6,8 +6,8 @@ namespace Coordinator.Hosting;
 internal static class Endings
 {
     /// <summary>
-    /// Returns whether an exception is the expected reaction to a stop request or a lost lock. Expected exceptions are
-    /// a cancellation and a <see cref="LockLostException"/>, also if a library has wrapped them in its own exception.
+    /// Returns whether an exception is the expected reaction to a stop request or a lost lock. A cancellation and a
+    /// <see cref="LockLostException"/> are expected, even if a library has wrapped them in another exception.
     /// </summary>
     public static bool IsOrderly(Exception e) => e is OperationCanceledException or LockLostException
         || (e is AggregateException several ? several.InnerExceptions.All(IsOrderly) : e.InnerException is { } inner && IsOrderly(inner));

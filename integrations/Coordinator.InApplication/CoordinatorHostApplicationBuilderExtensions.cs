@@ -59,8 +59,8 @@ public static class CoordinatorHostApplicationBuilderExtensions
     /// </summary>
     /// <remarks>
     /// Coordinator connects with the data source's settings, including rotating passwords, certificates and multiple
-    /// hosts of one replicated server. Its connections are separate from the data source's pool, so neither can exhaust
-    /// the other.
+    /// hosts of one replicated server. Coordinator does not use the data source's connection pool, so Coordinator and
+    /// the application cannot exhaust each other's connections.
     /// </remarks>
     /// <param name="builder">The host application builder.</param>
     /// <param name="dataSource">The application's data source.</param>

@@ -5,12 +5,12 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.InApplication;
 
 /// <summary>
-/// Logs once when a database outage makes Coordinator unavailable in this instance, and once when the outage ends. The
-/// database is not probed while the instance is ready.
+/// Logs one message when a database outage makes Coordinator unavailable in this instance, and one message when the
+/// outage ends. The database is not probed while the instance is ready.
 /// </summary>
 /// <param name="health">
-/// Records the outage, so that the health check can report it immediately instead of waiting for a cluster request to
-/// time out.
+/// Records the outage, so that the health check can report the outage immediately instead of waiting for a cluster
+/// request to time out.
 /// </param>
 internal sealed class InstanceOutages(InstanceDatabase database, Func<bool> isReady, KnownOutage health, ILogger log)
 {

@@ -26,7 +26,8 @@ internal sealed class InstanceSettings(Func<InstanceOptions> read, IServiceColle
 
     /// <summary>
     /// Validates the options and gets the encryption keys for stored secret values. The service provider does not exist
-    /// yet, so only those Configure calls are applied that were already made and that need no services.
+    /// yet. This method therefore applies only the <c>Configure</c> delegates that are already registered and need no
+    /// services.
     /// </summary>
     private void Prepare()
     {

@@ -51,8 +51,8 @@ internal sealed class InstanceSilo(
     private volatile TaskCompletionSource<RunningHost> _running = NewRunning();
     private Task _runs = Task.CompletedTask;
 
-    // Create this object only once. It picks up password changes only if it is created while the configuration still
-    // has the connection string from application startup.
+    // Create the InstanceDatabase only once. It detects later password changes only if it is created before the
+    // connection string in the configuration changes for the first time.
     private InstanceDatabase? _database;
 
     /// <summary>The running host, or null if none is running.</summary>
@@ -98,14 +98,14 @@ internal sealed class InstanceSilo(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Stops the silo after all other services have stopped. It releases their locks and then notifies the other
-    /// instances that this instance is leaving.
+    /// Stops the silo after all other services have stopped. The method releases the locks of those services and then
+    /// notifies the other instances that this instance is leaving.
     /// </summary>
     /// <remarks>
-    /// This method waits for up to the application's shutdown timeout. If the database is unavailable, it returns
-    /// early, because Orleans would keep trying to record the shutdown for a minute. The other instances then detect
-    /// the exit themselves. When they take over, they raise the storage epoch, which blocks any further writes from
-    /// this instance.
+    /// This method waits for up to the application's shutdown timeout. If the database is unavailable, the method
+    /// returns early, because Orleans would keep trying to record the shutdown for a minute. The other instances then
+    /// detect the exit themselves. The instance that takes over increments the storage epoch, which blocks any further
+    /// writes from this instance.
     /// </remarks>
     public async Task StoppedAsync(CancellationToken cancellationToken)
     {

@@ -73,14 +73,14 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     public FakeTimeProvider Time => _time;
 
     /// <summary>
-    /// Advances simulated time from one timer to the next. After each timer, it waits until the cluster, its clients
-    /// and the work that the test started are idle.
+    /// Advances simulated time from one timer to the next. After each timer, the method waits until the cluster, the
+    /// clients and any work started by the test are idle.
     /// </summary>
     /// <remarks>
-    /// The method does not wait for code that blocks its thread, unless a timer calls that code directly on the thread
-    /// that advances time.
+    /// The method does not wait for code that blocks its thread. The exception is code that a timer calls directly,
+    /// because that code runs on the thread that advances time.
     /// </remarks>
-    /// <param name="by">The time to advance. Zero only waits for pending work.</param>
+    /// <param name="by">The time to advance. With zero, the method only waits for pending work.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="by"/> is negative.</exception>
     public Task AdvanceAsync(TimeSpan by)
@@ -92,12 +92,12 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Quickly advances the application's timers and clocks by days or years. For the cluster and its clients, the time
-    /// between the application's timers does not pass.
+    /// Quickly advances the application's timers and clocks by days or years. Time jumps from one application timer to
+    /// the next, and the cluster and its clients do not experience the skipped time.
     /// </summary>
     /// <remarks>
-    /// Every application timer fires. No session expires during skipped time, and events that the cluster schedules
-    /// itself, such as the retry of a job, are postponed. To test the loss of locks, use <see cref="AdvanceAsync"/>.
+    /// Every application timer fires. No session expires during skipped time. Events that the cluster schedules itself,
+    /// such as the retry of a job, are postponed. To test the loss of locks, use <see cref="AdvanceAsync"/>.
     /// </remarks>
     /// <param name="by">The time to skip.</param>
     /// <returns>A task that completes when the time has elapsed and all due work is done.</returns>
@@ -200,7 +200,8 @@ public sealed partial class TestCluster : IAsyncDisposable, IDisposable
         string message = $"The test's clock is stopped at {_time.GetUtcNow():u}, and nothing has happened for {after.TotalSeconds:0.#} s of real time. "
             + $"If this call is waiting for time to pass, call {nameof(TestCluster)}.{nameof(AdvanceAsync)} while it waits. "
             + $"If the test needs that long for other work, increase {nameof(TestClusterOptions)}.{nameof(TestClusterOptions.StandstillTimeout)}.";
-        // Also print the message, because code that waits on one of the test's own timers gets no exception.
+        // Also print the message, because only pending client calls receive the exception. Code that waits on one of
+        // the test's own timers does not.
         Console.Error.WriteLine(message);
         TestPlatform[] platforms;
         lock (_gate)

@@ -10,16 +10,18 @@ public sealed class TestClusterOptions
     /// <summary>Gets the initial simulated time. The default is midnight UTC on January 1, 2000.</summary>
     public DateTimeOffset StartTime { get; init; } = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    /// <summary>Gets the total amount of simulated time that advances automatically. The default is zero.</summary>
+    /// <summary>
+    /// Gets how much simulated time can pass in total without the test advancing it. The default is zero.
+    /// </summary>
     /// <remarks>
-    /// Whenever the test and its clients are only waiting, time advances as in <see cref="TestCluster.AdvanceAsync"/>.
-    /// After this amount has elapsed, only the test advances time.
+    /// Whenever the test and its clients are only waiting, time advances automatically, as in
+    /// <see cref="TestCluster.AdvanceAsync"/>. After this amount has elapsed, only the test advances time.
     /// </remarks>
     public TimeSpan MovesByItselfFor { get; init; }
 
     /// <summary>
-    /// Gets the real time after which pending client calls fail if the test shows no activity and simulated time does
-    /// not advance.
+    /// Gets the inactivity timeout, measured in real time. Pending client calls fail if the test is inactive and
+    /// simulated time does not advance for this long.
     /// </summary>
     /// <value>The default is 10 seconds. <see cref="Timeout.InfiniteTimeSpan"/> disables the timeout.</value>
     /// <remarks>

@@ -7,8 +7,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures memory use, write stalls during snapshots, and restart time with a large state. It first runs a single silo
-/// with all three peers, with no keys, 10% of the keys and all keys. It then runs three silos with one peer each.
+/// Measures memory use, write stalls during snapshots, and restart time with a large state. The benchmark first runs a
+/// single silo that hosts all three peers, and measures it with 0%, 10% and 100% of the keys. The benchmark then runs
+/// three silos with one peer each.
 /// </summary>
 internal static class FillBenchmark
 {

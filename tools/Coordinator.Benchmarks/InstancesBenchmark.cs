@@ -8,9 +8,10 @@ using Microsoft.Extensions.Hosting;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures lock latency when Coordinator runs inside an application, on an instance other than the primary instance
-/// that serves the locks. It compares direct connections between the instances with connections through the database.
-/// The two modes alternate on one PostgreSQL server, so that they see the same background load.
+/// Measures lock latency when Coordinator runs inside an application. The primary instance serves the locks, and the
+/// latency is measured on another instance. The benchmark compares direct connections between the instances with
+/// connections through the database. The two modes alternate on one PostgreSQL server, so that they see the same
+/// background load.
 /// </summary>
 internal static class InstancesBenchmark
 {

@@ -39,8 +39,8 @@ internal sealed class ServerProcess : IAsyncDisposable
 
     /// <summary>Starts a server process.</summary>
     /// <param name="ownVariables">
-    /// The prefixes of the environment variables that configure the server. Such variables are not inherited, because
-    /// they would affect the measurement.
+    /// The prefixes of the environment variables that configure the server. The server does not inherit these variables
+    /// from the benchmark process, because they would affect the measurement.
     /// </param>
     public static ServerProcess Start(string program, IEnumerable<string> arguments, params string[] ownVariables)
     {

@@ -157,8 +157,7 @@ internal sealed class SiloCluster : IFailoverCluster
     }
 
     /// <summary>
-    /// Authenticates the HTTP client with the operator token of the first silo, which is the silo that is queried for
-    /// the status.
+    /// Configures the HTTP client with the first silo's operator token, because status requests go to the first silo.
     /// </summary>
     private void UseOperatorToken() => _http.DefaultRequestHeaders.Authorization =
         new AuthenticationHeaderValue("Bearer", File.ReadAllText(Path.Combine(_silos[0].DataFolder, "operator.token")).Trim());

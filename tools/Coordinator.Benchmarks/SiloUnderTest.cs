@@ -34,8 +34,8 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     public string DataFolder => Path.Combine(_folder, "data");
 
     /// <summary>
-    /// The path of the silo assembly. It prefers the silo's own build output, which lacks the packages that only the
-    /// benchmarks need.
+    /// The path of the silo assembly. The silo project's own build output is preferred, because that output does not
+    /// include the packages that only the benchmarks need.
     /// </summary>
     private static string Program
     {
@@ -74,8 +74,8 @@ internal sealed class SiloUnderTest : IAsyncDisposable
     public static string CreateFolder()
     {
         string folder = Directory.CreateTempSubdirectory("coordinator-benchmark-").FullName;
-        // The PostgreSQL user must be able to enter the folder. Otherwise, its cluster would be stored elsewhere and
-        // not be deleted.
+        // The PostgreSQL user must be able to enter the folder. Otherwise, the PostgreSQL data directory would be
+        // created elsewhere and would not be deleted.
         if (!OperatingSystem.IsWindows())
             File.SetUnixFileMode(folder, (UnixFileMode)0b111_101_101);
         return folder;

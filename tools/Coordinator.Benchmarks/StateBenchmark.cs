@@ -8,7 +8,7 @@ using Google.Protobuf;
 namespace Coordinator.Benchmarks;
 
 /// <summary>
-/// Measures how the memory use, update time and snapshot time of a peer's state scale with its size. They should grow
+/// Measures how memory use, update time and snapshot time scale with the size of a peer's state. All three should grow
 /// at most linearly.
 /// </summary>
 internal static class StateBenchmark
@@ -53,7 +53,8 @@ internal static class StateBenchmark
         double changeUs = Stopwatch.GetElapsedTime(startedAt).TotalMicroseconds / changes;
         double memory = (GC.GetTotalMemory(forceFullCollection: true) - before) / Mebibyte;
 
-        // Pass the expected size of the snapshot buffer to Freeze, as a real peer does from its second snapshot onward.
+        // Pass the expected snapshot buffer size to the Freeze method. A real peer does the same for every snapshot
+        // except its first.
         int expected = state.Freeze().BeginningBytes;
         startedAt = Stopwatch.GetTimestamp();
         FrozenState frozen = state.Freeze(expected);

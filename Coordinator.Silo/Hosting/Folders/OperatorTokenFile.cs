@@ -6,8 +6,8 @@ using Coordinator.Server.Access;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The file that holds the operator token. By default, it is created in the data folder at the first start. This is
-/// safe because a user who can read the data folder already has full access.
+/// The file that holds the operator token. By default, the silo creates the file in the data folder at the first start.
+/// That location is safe, because a user who can read the data folder already has full access.
 /// </summary>
 internal static class OperatorTokenFile
 {

@@ -3,8 +3,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Periodically reloads the files that hold the operator token, the encryption keys and the cluster secrets while the
-/// silo runs.
+/// Periodically reloads the secret files while the silo runs. These files hold the operator token, the encryption keys
+/// and the cluster secrets.
 /// </summary>
 /// <remarks>
 /// If a file is missing or invalid, the previous secret stays in effect and the problem is logged once. If a file is

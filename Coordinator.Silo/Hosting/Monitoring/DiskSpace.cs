@@ -8,8 +8,8 @@ internal readonly record struct DiskSpace(long FreeBytes, long SizeBytes)
     private const long Gibibyte = 1L << 30;
 
     /// <summary>
-    /// The amount of free space above which a disk is never reported as nearly full. It is enough for days of log
-    /// writes at full speed. On a small disk, the threshold is a tenth of the disk size instead.
+    /// A disk with at least this much free space is never reported as nearly full. This amount is enough for days of
+    /// Raft log writes at full speed. On a small disk, the threshold is a tenth of the disk size instead.
     /// </summary>
     private const long EnoughBytes = 5 * Gibibyte;
 

@@ -24,8 +24,8 @@ internal sealed class SiloWarningChecks(
     private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// The lock wait time at which a warning is reported. Such a long wait suggests that the waiting request was
-    /// abandoned or that the lock holder is hung.
+    /// A warning is reported when a request has waited this long for a lock. Such a long wait suggests that the request
+    /// was abandoned or that the lock holder is hung.
     /// </summary>
     private static readonly TimeSpan LongWait = TimeSpan.FromMinutes(15);
 
@@ -49,8 +49,8 @@ internal sealed class SiloWarningChecks(
     public BackupSchedule? Backups { get; set; }
 
     /// <summary>
-    /// The folder of the silo's private PostgreSQL server, if it is outside the other monitored folders. Null if there
-    /// is no such folder or it is not known yet.
+    /// The folder of the silo's private PostgreSQL server. Null if there is no such server, if the folder is not known
+    /// yet, or if it is inside another monitored folder.
     /// </summary>
     public string? DatabaseFolder { get; set; }
 
@@ -288,8 +288,8 @@ internal sealed class SiloWarningChecks(
 
     private static SiloWarning Warning(string code, string detail) => new() { Code = code, Detail = detail };
 
-    // These problems are only added to the warnings and are not logged here, because the database health check has
-    // already logged them.
+    // Add the database problems to the warnings without logging them, because the database health check has already
+    // logged them.
     private void CheckDatabase(List<SiloWarning> found)
     {
         if (Host?.DatabaseHealth is not { } health)

@@ -6,9 +6,9 @@ using Coordinator.Server.Hosts;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// Prevents the creation of a new cluster while some configured settings have no effect, for example because they are
-/// misspelled. Some settings cannot be changed after a cluster is created. An existing cluster starts anyway and logs a
-/// warning.
+/// Prevents the creation of a new cluster if any configured setting has no effect, for example because it is
+/// misspelled. The check is needed because some settings cannot be changed after a cluster is created. An existing
+/// cluster still starts and only logs a warning.
 /// </summary>
 internal static class BootstrapCheck
 {

@@ -3,8 +3,8 @@ using System.Net;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The options for running as one of a fixed list of silos (Coordinator:Host is Cluster). <see cref="Silos"/> always
-/// includes this silo.
+/// The options for a silo that belongs to a fixed list of silos. These options apply when <c>Coordinator:Host</c> is
+/// <c>Cluster</c>. <see cref="Silos"/> always includes this silo.
 /// </summary>
 internal sealed record ClusterOptions
 {

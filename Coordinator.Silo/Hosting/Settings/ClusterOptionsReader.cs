@@ -23,8 +23,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
         if (silos.All(silo => silo.Id != siloId))
             siloId = settings.OptionalText("Cluster:SiloId");
         ClusterSilo? own = silos.FirstOrDefault(silo => silo.Id == siloId);
-        // By default, a silo listens for other silos on the address in its Link setting. LinkListen overrides that
-        // address, which is needed when Link is a DNS name or a mapped port.
+        // By default, a silo listens for other silos on the address in its Link setting. The LinkListen setting
+        // overrides that address. The override is needed when Link contains a DNS name or a mapped port.
         IPEndPoint? listen = settings.OptionalText("Cluster:LinkListen") is { } text
             ? ParseListen(text)
             : own is null ? new IPEndPoint(IPAddress.Loopback, 0) : ParseListen(own.Link.GetLeftPart(UriPartial.Authority));
@@ -101,8 +101,8 @@ internal sealed class ClusterOptionsReader(SettingReader settings)
     // The error messages of this method must never include the secret.
     private ClusterSecret ReadSecret(string name, string called, bool isNeeded)
     {
-        // Read the secret verbatim, without trimming. Other silos may run an earlier version that reads it verbatim,
-        // and the secrets must match.
+        // Read the secret verbatim, without trimming. Other silos may run an earlier version that does not trim the
+        // secret, and all silos must use the same value.
         string? text = settings.ExactText($"Cluster:{name}");
         string? file = settings.Path($"Cluster:{name}File");
         ClusterSecret secret = ClusterSecret.Of(text ?? "");

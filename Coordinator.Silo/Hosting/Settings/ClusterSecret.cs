@@ -5,11 +5,12 @@ namespace Coordinator.Silo.Hosting;
 
 /// <summary>The shared secret of a cluster's silos.</summary>
 /// <param name="Text">
-/// The secret as UTF-8 text, with invalid bytes replaced by U+FFFD. Every version of the server compares this form.
+/// The secret as UTF-8 text, with invalid bytes replaced by U+FFFD. Every version of the server compares secrets in
+/// this form.
 /// </param>
 /// <param name="Exact">
-/// The original bytes if the secret is not valid UTF-8, otherwise empty. They distinguish secrets that differ only in
-/// invalid bytes.
+/// The original bytes if the secret is not valid UTF-8, otherwise empty. The original bytes distinguish two secrets
+/// that differ only in invalid bytes.
 /// </param>
 internal readonly record struct ClusterSecret(ReadOnlyMemory<byte> Text, ReadOnlyMemory<byte> Exact)
 {

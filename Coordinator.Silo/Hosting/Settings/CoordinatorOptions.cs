@@ -36,8 +36,8 @@ internal sealed record CoordinatorOptions : StorageOptions
     public required IReadOnlyList<string> SecretPrefixes { get; init; }
 
     /// <summary>
-    /// The prefixes of configuration keys whose changes must first be validated by the application instances that use
-    /// them.
+    /// The prefixes of configuration keys that require validation. Before such a key changes, the application instances
+    /// that use the key must validate the new value.
     /// </summary>
     public required IReadOnlyList<string> CheckedPrefixes { get; init; }
 
@@ -51,7 +51,7 @@ internal sealed record CoordinatorOptions : StorageOptions
     public string? OperatorToken { get; init; }
 
     /// <summary>
-    /// The path of the operator token file, which must exist. If null, the silo uses a file in the data folder and
+    /// The path of an existing operator token file. If null, the silo uses a default file in the data folder and
     /// creates that file at the first start.
     /// </summary>
     public string? OperatorTokenPath { get; init; }
@@ -78,8 +78,8 @@ internal sealed record CoordinatorOptions : StorageOptions
     public required OrleansOptions? Orleans { get; init; }
 
     /// <summary>
-    /// The number of Raft groups. It is fixed at the cluster's first start and must be the same on all silos. Locks and
-    /// configuration keys are assigned to groups by their namespace.
+    /// The number of Raft groups. The number is fixed at the cluster's first start and must be the same on all silos.
+    /// The namespace of a lock or configuration key determines its group.
     /// </summary>
     public required int Groups { get; init; }
 
@@ -87,8 +87,8 @@ internal sealed record CoordinatorOptions : StorageOptions
     public required int Peers { get; init; }
 
     /// <summary>
-    /// The Raft election timeout. A follower starts an election when it has not heard from the leader for between one
-    /// and two times this duration.
+    /// The Raft election timeout. A follower starts an election if it receives nothing from the leader for a period of
+    /// one to two election timeouts.
     /// </summary>
     public required TimeSpan ElectionTimeout { get; init; }
 
@@ -111,9 +111,9 @@ internal sealed record CoordinatorOptions : StorageOptions
     public IReadOnlyList<string> Unused { get; init; } = [];
 
     /// <summary>
-    /// The warning to log when other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/>
-    /// is not set, or null if there is nothing to warn about. A new cluster protects the ports with
-    /// <see cref="AutomaticKeys"/> instead of logging the warning.
+    /// The warning to log if other machines can reach the Orleans ports without TLS and <see cref="AllowInsecure"/> is
+    /// not set. Otherwise, null. A new cluster does not log the warning and instead protects the ports with
+    /// <see cref="AutomaticKeys"/>.
     /// </summary>
     public string? OpenPortWarning { get; init; }
 

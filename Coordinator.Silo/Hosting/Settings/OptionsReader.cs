@@ -299,8 +299,8 @@ internal static class OptionsReader
     }
 
     /// <summary>
-    /// Returns a warning if clients are served only on loopback and without authentication, but the Orleans ports are
-    /// open to other machines.
+    /// Returns a warning if the silo looks private but its Orleans ports are open to other machines. A silo looks
+    /// private if it serves clients only on loopback and requires no authentication.
     /// </summary>
     private static string? FindOpenPortWarning(CoordinatorOptions options) =>
         options is { Orleans: { } orleans, AllowInsecure: false, RequireAuthentication: false } && IPAddress.IsLoopback(options.Listen.Address)

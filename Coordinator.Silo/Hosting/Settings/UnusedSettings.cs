@@ -122,8 +122,8 @@ internal sealed partial class UnusedSettings
         || (IsSame(meant, $"{Section}:AllowedHosts") && value == "*")
         || (isEnvironment
             && (AddressOfService().IsMatch(value)
-                // A host variable whose value is not a HostKind is probably a server address that is meant for a
-                // client.
+                // If the Host environment variable is not a valid HostKind, the value is probably a server address for
+                // a client application.
                 || (IsSame(meant, $"{Section}:Host") && !Enum.TryParse<HostKind>(value, ignoreCase: true, out _))));
 
     private static bool IsSame(string one, string other) => one.Equals(other, StringComparison.OrdinalIgnoreCase);

@@ -91,8 +91,8 @@ internal sealed record CertificateContent(byte[] File, byte[]? Key)
     }
 
     /// <summary>
-    /// Returns a hash of the certificate and key files, which is used to detect changes and does not reveal the private
-    /// key.
+    /// Returns a hash of the certificate and key files. The hash is used to detect changes and does not reveal the
+    /// private key.
     /// </summary>
     public string Hash() => Convert.ToHexString(SHA256.HashData([.. SHA256.HashData(File), .. SHA256.HashData(Key ?? [])]));
 }

@@ -16,7 +16,7 @@ internal sealed record CertificateOptions(string File, string? Key, string? Pass
     public string? ClientAuthority { get; init; }
 
     /// <summary>
-    /// Whether the silo generates the certificate and a certificate authority for it if they do not exist.
+    /// Whether the silo generates a missing server certificate and the certificate authority that signs it.
     /// </summary>
     public bool IsCreated { get; init; }
 

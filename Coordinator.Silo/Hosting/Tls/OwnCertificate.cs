@@ -42,8 +42,8 @@ internal static class OwnCertificate
     }
 
     /// <summary>
-    /// Renews a generated certificate while the silo runs, well before the certificate expires. The host names in it
-    /// stay the same, because other silos on this machine may share the certificate.
+    /// Renews a generated certificate well before it expires, while the silo is running. The new certificate keeps the
+    /// same host names, because other silos on this machine may share the certificate.
     /// </summary>
     /// <exception cref="StartupException">The certificate cannot be generated.</exception>
     public static void Renew(CertificateOptions options, X509Certificate2 shown, DateTimeOffset now)
@@ -75,8 +75,9 @@ internal static class OwnCertificate
     }
 
     /// <summary>
-    /// Returns true if the certificate does not need to be renewed. Renewal is also skipped when it would not help,
-    /// because a certificate's validity period cannot extend beyond that of its certificate authority.
+    /// Returns true if the certificate does not need to be renewed. Also returns true if the certificate already
+    /// expires together with its certificate authority, because renewal cannot extend the validity period beyond that
+    /// date.
     /// </summary>
     private static bool IsCurrent(X509Certificate2 certificate, string signer, DateTimeOffset now)
     {

@@ -6,12 +6,13 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Silo.Hosting;
 
 /// <summary>
-/// The server certificate, which is reloaded when the contents of its files change, so that renewal needs no restart.
+/// Provides the server certificate and reloads it when the certificate files change. Renewal therefore needs no
+/// restart.
 /// </summary>
 /// <remarks>
-/// Changes are detected by content and not by modification time, because Kubernetes mounts a secret as a symbolic link
-/// whose time does not change with its target. Invalid or partially written files are ignored, and the previous
-/// certificate stays in use. This type is thread-safe.
+/// This class compares file contents, not modification times. Kubernetes mounts a secret as a symbolic link, and the
+/// link's modification time stays the same when the target changes. Invalid or partially written files are ignored, and
+/// the previous certificate stays in use. This type is thread-safe.
 /// </remarks>
 internal sealed class ServerCertificate
 {
@@ -124,8 +125,9 @@ internal sealed class ServerCertificate
     }
 
     /// <summary>
-    /// Logs once that the certificate files are invalid. The error is logged only when two consecutive checks see the
-    /// same contents, because the files are briefly inconsistent if the certificate is replaced before its key.
+    /// Logs once that the certificate files are invalid. The error is logged only after two consecutive checks read the
+    /// same file contents. This avoids a false error in the short time when the certificate file has been replaced but
+    /// the key file has not.
     /// </summary>
     private void Reject(string seen, string message)
     {

@@ -8,19 +8,23 @@ namespace Coordinator.Silo.Hosting;
 internal static class TlsDetection
 {
     /// <summary>
-    /// The first bytes of a TLS connection: a handshake record of version 3. HTTP requests never begin with them.
-    /// Neither do Orleans connections, whose first four bytes are the length of a short message.
+    /// The first bytes of a TLS connection, which identify a handshake record of version 3. An HTTP request never
+    /// begins with these bytes. An Orleans connection does not either, because its first four bytes are the length of a
+    /// short message.
     /// </summary>
     private static ReadOnlySpan<byte> Beginning => [0x16, 0x03];
 
     /// <summary>Adds TLS to the connection pipeline.</summary>
-    /// <param name="secure">Adds the TLS middleware and any middleware that only TLS connections use.</param>
+    /// <param name="secure">
+    /// A callback that adds the TLS middleware and any other middleware for TLS connections only.
+    /// </param>
     /// <param name="acceptsPlaintext">
-    /// Whether plaintext connections bypass that middleware instead of failing in it.
+    /// Whether plaintext connections bypass the TLS middleware. If false, plaintext connections fail.
     /// </param>
     public static void Use(IConnectionBuilder connections, Action secure, bool acceptsPlaintext)
     {
-        // The middleware after TLS. It is assigned when the pipeline is built, which happens from last to first.
+        // The middleware that follows the TLS middleware. This variable is assigned while the pipeline is being built,
+        // which starts with the last middleware.
         ConnectionDelegate? behind = null;
         if (acceptsPlaintext)
             connections.Use(secured => async connection => await (await IsSecuredAsync(connection) ? secured : behind!)(connection));

@@ -12,9 +12,9 @@ namespace Coordinator.Silo.Hosting;
 internal static class TlsListener
 {
     /// <summary>Configures the listener.</summary>
-    /// <param name="certificate">Called for each connection.</param>
+    /// <param name="certificate">Returns the server certificate. It is called for each connection.</param>
     /// <param name="clientAuthority">
-    /// The PEM file of the authority that signs client certificates, or null to not request one.
+    /// The PEM file of the authority that signs client certificates, or null if no client certificate is requested.
     /// </param>
     public static void Use(ListenOptions listen, Func<ServerCertificate> certificate, bool acceptsPlaintext, string? clientAuthority = null) =>
         TlsDetection.Use(listen, () => Secure(listen, certificate, clientAuthority), acceptsPlaintext);

@@ -18,8 +18,8 @@ internal abstract record DialOutcome
     }
 
     /// <summary>
-    /// Both silos have authenticated, and the other silo accepted the connection. If the purpose was <c>Knock</c>,
-    /// which is a handshake that opens no link, the socket is already closed.
+    /// Both silos have authenticated, and the other silo accepted the connection. After a <c>Knock</c> handshake, which
+    /// only announces this silo and opens no link, the socket is already closed.
     /// </summary>
     internal sealed record Agreed(HandshakeResult Result) : DialOutcome;
 
@@ -31,9 +31,9 @@ internal abstract record DialOutcome
 }
 
 /// <summary>
-/// The connecting side of the handshake between two silos. The connecting silo proves first that it knows the cluster
-/// secret, and it connects only to configured addresses. The listening silo sends its own proof only afterward, so that
-/// an unauthenticated caller gets no data for guessing the secret.
+/// The connecting side of the handshake between two silos. The connecting silo connects only to configured addresses
+/// and is the first to prove that it knows the cluster secret. The listening silo sends its own proof afterward. An
+/// unauthenticated caller therefore receives no data that could help it guess the secret.
 /// </summary>
 internal sealed class HandshakeDialer(LinkContext context, LinkPeer peer)
 {

@@ -40,14 +40,14 @@ internal sealed class HandshakeListener(LinkContext context)
             LinkProofs accepted = proofs.With(context.Options.AcceptedSecret);
             if (!IsAccepted(accepted, proof))
                 return await RejectAsync(socket, remote, hello.FromSilo, (LinkRefusal.WrongSecret, difference), deadline);
-            // The connecting silo used the second accepted secret. Use that secret to authenticate the rest of the
-            // handshake and the link's messages.
+            // The connecting silo used the alternative cluster secret (AcceptedSecret). Use that secret to authenticate
+            // the rest of the handshake and the link's messages.
             proofs = accepted;
         }
         return new HandshakeResult(socket.Socket, hello.FromSilo, hello.Process, hello.Purpose, proofs, IsDialer: false);
     }
 
-    /// <summary>Sends an authenticated silo the decision to accept or reject its connection.</summary>
+    /// <summary>Notifies an authenticated silo whether its connection is accepted or rejected.</summary>
     public async Task SendVerdictAsync(HandshakeResult handshake, (LinkRefusal Rejection, string Message) verdict, string remote,
         CancellationToken deadline)
     {

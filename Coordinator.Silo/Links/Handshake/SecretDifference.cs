@@ -3,9 +3,9 @@ using System.Text;
 namespace Coordinator.Silo.Links;
 
 /// <summary>
-/// Detects whether two silos' cluster secrets differ only in formatting, such as quotes or a trailing line break. It
-/// tests the connecting silo's proof against formatting variants of the local secret, so nothing is revealed to a
-/// caller that does not know the secret.
+/// Detects whether two silos' cluster secrets differ only in formatting, such as quotes or a trailing line break. This
+/// class checks the connecting silo's authentication proof against differently formatted versions of the local secret.
+/// A caller that does not know the secret therefore learns nothing.
 /// </summary>
 internal static class SecretDifference
 {

@@ -42,8 +42,8 @@ internal static class ChaosFaults
     private static readonly ChaosFault[] OfLinks = [ChaosFault.CutOff, ChaosFault.SendsNothing, ChaosFault.IsUnreachable];
 
     /// <summary>
-    /// The faults that the default test run injects only into servers of the cluster host. Those servers restart twice
-    /// as fast as servers of the Orleans host.
+    /// The faults that the default test run injects only into servers that use the cluster host instead of the Orleans
+    /// host. Cluster host servers restart twice as fast.
     /// </summary>
     private static readonly ChaosFault[] OfClusterHost = [.. OfLinks, ChaosFault.EverythingKilled];
 

@@ -48,8 +48,8 @@ internal sealed class ChaosLoad(
     public WriteGaps Gaps { get; } = new();
 
     /// <summary>
-    /// The number of writes and configuration operations that failed because the client could not retry them, or could
-    /// not retry them in time.
+    /// The number of failed writes and configuration operations. An operation fails if the client cannot retry it or
+    /// runs out of time.
     /// </summary>
     public long Failed => Ledger.Uncertain + _settings.History().Count(one => one
         is HistoryEvent<ConfigInput, ConfigOutput>.GaveUp or HistoryEvent<ConfigInput, ConfigOutput>.HadNoEffect);

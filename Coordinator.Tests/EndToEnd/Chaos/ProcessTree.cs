@@ -7,8 +7,8 @@ internal static class ProcessTree
 {
     /// <summary>Pauses a process and its children.</summary>
     /// <returns>
-    /// The ids of all paused processes. The caller must keep them, because some may be orphans by the time they are
-    /// resumed.
+    /// The IDs of all paused processes. The caller must keep these IDs to resume the processes, because some children
+    /// may have lost their parent by then.
     /// </returns>
     public static int[] Stop(int pid)
     {

@@ -12,7 +12,7 @@ namespace Coordinator.Tests.Integrations.Jobs;
 public sealed class GroupFollowerTests : JobTest
 {
     [Fact]
-    public async Task A_job_update_that_arrives_before_the_response_to_the_job_registration_is_applied()
+    public async Task A_job_update_is_applied_even_if_it_arrives_before_the_registration_response()
     {
         CoordinatorClient client = Cluster.CreateClient();
         GroupFollower follower = new(client.Jobs, 0, TimeProvider.System, NullLogger.Instance, new JobEventLogger(NullLogger.Instance));
@@ -34,7 +34,7 @@ public sealed class GroupFollowerTests : JobTest
     }
 
     [Fact]
-    public void A_batch_of_job_updates_that_lists_only_lost_jobs_is_delivered()
+    public void A_job_update_batch_is_delivered_even_if_it_reports_only_lost_registrations()
     {
         StreamItem item = Assert.Single(new JobStream(1).Take(new WatchPage { JobsIndex = 5, JobsLost = { "x" } }));
         Assert.Equal(["x"], ((StreamItem.Jobs)item).Lost);

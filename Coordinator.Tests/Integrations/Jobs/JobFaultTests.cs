@@ -133,7 +133,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task A_container_restarted_under_the_same_name_logs_the_run_that_it_lost()
+    public async Task A_container_that_restarts_under_the_same_name_logs_its_interrupted_job_run()
     {
         Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");
@@ -163,10 +163,11 @@ public sealed class JobFaultTests : JobTest
     }
 
     /// <summary>
-    /// Log time stops while the cluster is down, so only the wall clock of the leader shows which runs were missed.
+    /// The cluster's own clock (log time) stops while the cluster is down. Only the leader's wall clock can therefore
+    /// show which job runs were missed.
     /// </summary>
     [Fact]
-    public async Task A_job_that_has_never_run_catches_up_on_missed_runs_after_the_cluster_and_all_instances_were_down()
+    public async Task A_job_without_past_runs_catches_up_on_missed_runs_after_a_total_outage()
     {
         JobInstance first = await StartAsync("first", job => job.OnMissedRuns = MissedRuns.RunAll);
         await Cluster.SkipAsync(Minute);
@@ -200,7 +201,7 @@ public sealed class JobFaultTests : JobTest
     }
 
     [Fact]
-    public async Task Old_instances_defer_to_a_newly_deployed_schedule_and_restore_their_own_after_a_rollback()
+    public async Task Old_instances_yield_to_a_newly_deployed_schedule_until_the_deployment_is_rolled_back()
     {
         JobInstance old = await StartAsync("old");
         await Cluster.SkipAsync(Hour);

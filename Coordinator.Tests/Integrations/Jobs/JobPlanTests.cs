@@ -46,7 +46,7 @@ public sealed class JobPlanTests
         Check(Next(now, new JobView { DueAfter = At("01:00"), FreeSince = At("03:20") }, missed, overlap), due, at);
 
     [Fact]
-    public void No_run_is_planned_while_the_job_is_running_is_paused_or_has_a_different_schedule_in_the_cluster()
+    public void No_run_is_planned_for_a_running_job_or_a_paused_job_or_a_replaced_schedule()
     {
         JobView job = new() { DueAfter = At("01:00") };
         Assert.Equal(JobStep.None, Next("04:30", job with { IsRunning = true }));
@@ -79,7 +79,7 @@ public sealed class JobPlanTests
     }
 
     [Fact]
-    public void A_manually_requested_run_starts_immediately_even_if_paused_and_replaces_missed_runs()
+    public void A_manually_requested_run_starts_immediately_even_if_the_job_is_paused()
     {
         JobView job = new() { DueAfter = At("01:00"), Waiting = new WaitingAttempt(At("03:10"), 1, At("03:10"), true) };
         Check(Next("03:10", job), "03:10", "03:10");
@@ -110,8 +110,8 @@ public sealed class JobPlanTests
     public void A_schedule_that_changes_overnight_continues_from_the_last_run()
     {
         JobView job = new() { DueAfter = At("02:00").AddDays(-1), InForceSince = At("01:30") };
-        // At 01:30, the daily time changes from 02:00. Changing it to 03:00 gives one run at 03:00. Changing it to
-        // 01:00, which has already passed, runs the job immediately.
+        // The job was due daily at 02:00, and the schedule changes at 01:30. If the new time is 03:00, the job runs
+        // once at 03:00. If the new time is 01:00, which has already passed, the job runs immediately.
         Check(JobPlan.Next(JobSchedule.Parse("0 3 * * *", "UTC", "x"), default, job with { DueAfter = At("00:00") }, At("01:30")), null, "03:00");
         Check(JobPlan.Next(JobSchedule.Parse("0 1 * * *", "UTC", "x"), default, job, At("01:30")), "01:00", "01:30");
     }

@@ -62,7 +62,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void Due_times_use_the_schedule_time_zone_and_H_fields_are_derived_from_the_job_name()
+    public void Due_times_depend_on_the_time_zone_and_on_the_job_name_for_hashed_cron_fields()
     {
         JobSchedule job = JobSchedule.Parse("0 2 * * *", " Europe/Berlin", "x");
         Assert.Equal(("0 2 * * * Europe/Berlin", TimeSpan.FromHours(2)), (job.Text, job.After(Time("2026-07-01 00:00Z"))!.Value.Offset));

@@ -13,7 +13,7 @@ public sealed class JobStateTests
     private static readonly DateTimeOffset Day = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void A_run_that_a_wrong_clock_recorded_as_ending_tomorrow_does_not_block_runs_today()
+    public void A_run_with_an_incorrect_future_end_time_does_not_block_later_runs()
     {
         JobState state = New();
         state.Report(Reported("01:00", Run("01:00", began: "1.01:00", ended: "1.01:05")), At("01:05"));
@@ -22,7 +22,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_job_that_a_wrong_clock_set_to_start_tomorrow_is_registered_again_until_it_is_corrected()
+    public void A_job_is_registered_again_while_clock_skew_puts_its_start_time_in_the_future()
     {
         JobState state = New();
         state.Putting(At("01:00"));
@@ -49,7 +49,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void An_instance_registers_its_schedule_again_when_no_instance_uses_the_schedule_that_replaced_it()
+    public void An_instance_registers_its_old_schedule_again_when_the_newer_schedule_is_no_longer_used()
     {
         JobState state = New();
         JobInfo replaced = Reported("01:00");
@@ -63,7 +63,7 @@ public sealed class JobStateTests
     }
 
     [Fact]
-    public void A_resumed_job_is_not_unhealthy_because_of_runs_that_were_due_earlier()
+    public void The_health_check_of_a_resumed_job_ignores_runs_that_were_due_before_the_job_resumed()
     {
         JobState state = New();
         JobRunInfo failed = Run("01:00", began: "01:00", ended: "01:01");

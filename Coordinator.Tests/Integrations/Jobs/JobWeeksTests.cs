@@ -9,14 +9,15 @@ using Xunit.Abstractions;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>
-/// Simulates several days of an application with 20 instances, whose clocks are off by up to two minutes. The instances
-/// run four jobs three times a day. Half of the jobs abandon a lost run, and half restart it.
+/// Simulates several days of an application with 20 instances. The instances' clocks are off by up to two minutes. The
+/// instances run four jobs three times a day. If a run is lost, two of the jobs abandon the run and the other two
+/// restart it.
 /// </summary>
 /// <remarks>
-/// Each day, an instance is killed during the second run and an instance is paused during the third run. Daylight
-/// saving time changes in the first night, forward for an odd seed and back for an even seed. Later, the cluster is
-/// unavailable when a run is due, and a rolling deployment changes the schedule. For a longer test with 720 due runs,
-/// set COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12.
+/// Each day, one instance is killed during the second run and one instance is paused during the third run. Daylight
+/// saving time changes during the first night. The clocks move forward for an odd seed and back for an even seed.
+/// Later, the cluster is unavailable when a run is due, and a rolling deployment changes the schedule. For a longer
+/// test with 720 due runs, set COORDINATOR_JOBS=20 and COORDINATOR_JOB_DAYS=12.
 /// </remarks>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
 [Trait("Category", "Long")]
@@ -58,7 +59,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     /// framework's synchronization context.
     /// </summary>
     [Fact]
-    public Task Each_due_run_starts_once_or_follows_the_lost_run_policy_and_no_late_write_is_accepted() => Task.Run(RunAsync);
+    public Task Jobs_run_as_scheduled_during_several_days_of_simulated_failures() => Task.Run(RunAsync);
 
     private async Task RunAsync()
     {
@@ -135,7 +136,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
         return _cluster.SkipAsync(due - now + after);
     }
 
-    /// <summary>Takes the cluster down, starting one minute before runs are due.</summary>
+    /// <summary>Simulates a cluster outage that begins one minute before the next job runs are due.</summary>
     private async Task LoseClusterAsync(string schedule)
     {
         await SkipToRunAsync(schedule, TimeSpan.FromMinutes(-1));
@@ -203,8 +204,8 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     /// <summary>
-    /// Records what the runs of one job did. It also provides the store that the runs write to, which checks fencing
-    /// tokens.
+    /// Records what the runs of one job did. This class also provides a store for the runs to write to. The store
+    /// checks fencing tokens.
     /// </summary>
     private sealed class Ledger
     {
@@ -226,7 +227,10 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
 
         public int Rejected { get; private set; }
 
-        /// <summary>The number of writes that were accepted after a write of a later run.</summary>
+        /// <summary>
+        /// The number of stale writes that the store accepted. A write is stale if a later run has already written to
+        /// the store.
+        /// </summary>
         public int AcceptedLate { get; private set; }
 
         public void Begin(JobRun run, TimeSpan delay)

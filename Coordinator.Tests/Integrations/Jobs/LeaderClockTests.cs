@@ -2,14 +2,17 @@ using Coordinator.Hosting.Planning;
 
 namespace Coordinator.Tests.Integrations.Jobs;
 
-/// <summary>Tests how an instance estimates the leader's clock, which decides when runs are due.</summary>
+/// <summary>
+/// Tests how an application instance estimates the Raft leader's clock. That clock determines when job runs are due.
+/// </summary>
 public sealed class LeaderClockTests
 {
     private static readonly DateTimeOffset Start = new(2026, 3, 2, 0, 0, 0, TimeSpan.Zero);
 
     /// <summary>
-    /// Simulates an instance with a skewed clock that requests a run every five minutes. Checks how late each run
-    /// starts by the leader's clock, and how often the leader rejects a request as not due yet.
+    /// Simulates an instance that has a skewed clock and requests a job run every five minutes. Checks how late each
+    /// run starts according to the leader's clock, and how often the leader rejects a request because the run is not
+    /// due yet.
     /// </summary>
     [Theory]
     [InlineData(0)]
@@ -34,8 +37,8 @@ public sealed class LeaderClockTests
             }
             TimeSpan late = own - ahead - due;
             clock.Seen(own - ahead, own);
-            // The first run may be rejected many times, because the instance has yet to learn its clock offset. An
-            // instance whose clock is behind is never rejected, but starts each run late by that offset.
+            // The first run may be rejected many times, because the instance has not learned its clock offset yet. If
+            // the instance's clock is behind, no request is rejected, but each run starts late by the clock offset.
             Assert.True(rejections <= (run == 1 ? 70 : 3), $"Run {run} was rejected {rejections} times.");
             Assert.InRange(late, TimeSpan.Zero, aheadSeconds < 0 ? -ahead : TimeSpan.FromSeconds(2));
         }
@@ -47,8 +50,8 @@ public sealed class LeaderClockTests
         LeaderClock clock = new();
         clock.NotDueYet(Start, Start.AddMinutes(2));
         Assert.True(clock.Of(Start.AddMinutes(3)) < Start.AddMinutes(1));
-        // The instance's clock has been corrected. The instance notices this from the start time of a run on another
-        // instance.
+        // The instance's clock has been corrected. The instance detects the correction when it sees the start time of
+        // another instance's run.
         clock.Seen(Start.AddMinutes(4), Start.AddMinutes(4));
         Assert.Equal(Start.AddMinutes(5), clock.Of(Start.AddMinutes(5)));
 

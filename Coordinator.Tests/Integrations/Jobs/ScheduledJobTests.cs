@@ -75,7 +75,7 @@ public sealed class ScheduledJobTests : JobTest
     [InlineData(Overlap.Skip, new[] { 1, 3 })]
     [InlineData(Overlap.Wait, new[] { 1, 2, 3 })]
     [InlineData(Overlap.Stop, new[] { 1, 2, 3 })]
-    public async Task A_run_that_is_still_running_when_the_next_is_due_follows_the_overlap_policy(Overlap overlap, int[] hours)
+    public async Task The_overlap_policy_applies_when_a_run_is_due_while_the_previous_run_is_active(Overlap overlap, int[] hours)
     {
         // The first run takes 70 minutes unless it is canceled.
         Work.Do = (run, stopping) => run.ScheduledFor == Midnight + Hour ? Task.Delay(70 * Minute, Cluster.Time, stopping) : Task.CompletedTask;
@@ -92,7 +92,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task A_job_can_be_paused_resumed_run_manually_and_removed_once_no_instance_registers_it()
+    public async Task An_operator_can_pause_resume_trigger_and_remove_a_job()
     {
         CoordinatorJobs jobs = Cluster.CreateClient("person").Jobs;
         JobInstance one = await StartAsync("one");
@@ -121,7 +121,7 @@ public sealed class ScheduledJobTests : JobTest
     }
 
     [Fact]
-    public async Task A_run_stops_on_a_release_request_and_does_not_start_while_another_client_holds_its_lock()
+    public async Task Another_client_can_stop_or_delay_a_job_run_through_the_lock_of_the_job()
     {
         Work.Do = Work.UntilReportedAsync;
         JobInstance one = await StartAsync("one");

@@ -118,7 +118,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_identity_that_is_merely_named_operator_is_recorded_differently_from_the_operator()
+    public async Task An_identity_named_operator_is_distinguished_from_the_real_operator()
     {
         (string token, _) = await MakeTokenAsync("""{"identity": "operator"}""");
         await SendAsync("POST", "/v1/access/tokens", token, """{"identity": "shop-api"}""");
@@ -197,7 +197,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_that_was_read_can_be_written_back_only_once()
+    public async Task Writing_a_policy_with_an_outdated_version_is_rejected()
     {
         await SendAsync("PUT", "/v1/access", OperatorToken, Policy);
         string read = (await SendAsync("GET", "/v1/access", OperatorToken)).Text;
@@ -231,7 +231,7 @@ public sealed class AccessHttpTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_policy_that_reached_only_some_groups_reports_an_unknown_outcome_and_can_be_written_again()
+    public async Task A_policy_write_that_reaches_only_some_groups_returns_OutcomeUnknown_and_can_be_retried()
     {
         const string policy = """{"enabled": false, "version": 0}""";
         bool isReached = false;

@@ -20,8 +20,8 @@ internal sealed record AccessRow(string Own, string Others = "")
 }
 
 /// <summary>
-/// The resource name, session and lease that one cell of the access matrix targets. They belong to the caller or to
-/// another identity.
+/// The resource name, session and lease to use when testing one cell of the access matrix. All three belong either to
+/// the caller or to another identity.
 /// </summary>
 internal sealed record AccessTarget(string Name, long SessionId, long LeaseId)
 {
@@ -29,16 +29,16 @@ internal sealed record AccessTarget(string Name, long SessionId, long LeaseId)
 }
 
 /// <summary>
-/// Lists every route, command, query, watch and cluster request with the roles that are allowed to use it. A test fails
-/// for anything that is missing.
+/// Lists the allowed roles for every route, command, query, watch and cluster request. A test fails if an operation is
+/// missing from this list.
 /// </summary>
 internal static class AccessMatrix
 {
     public const string Operator = "operator";
 
     /// <summary>
-    /// The roles to test. Each permission has a role with only that permission on resources whose names start with
-    /// "own/". The overseer role can observe all resources.
+    /// The roles to test. There is one role for each permission. That role has only this permission, and only on
+    /// resources whose names start with "own/". The overseer role can observe all resources.
     /// </summary>
     public static readonly string[] Roles = [.. AccessRow.Everybody.Split(' '), Operator];
 
@@ -151,8 +151,8 @@ internal static class AccessMatrix
     };
 
     /// <summary>
-    /// Returns a request body for the routes whose sample input in <see cref="HttpBadInputTable"/> does not refer to
-    /// the target resource.
+    /// Returns a request body that refers to the target resource. A route needs such a body if its sample input in
+    /// <see cref="HttpBadInputTable"/> does not refer to that resource.
     /// </summary>
     public static string? BodyOf(string route, AccessTarget target, string policy) => route switch
     {

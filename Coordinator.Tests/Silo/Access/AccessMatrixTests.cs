@@ -159,7 +159,9 @@ public sealed class AccessMatrixTests : IAsyncLifetime
         return new AccessTarget(name, session == 0 ? 1 : session, lease == 0 ? 1 : lease);
     }
 
-    /// <summary>Makes a session wait for a lock, using an operator, who can act in any session.</summary>
+    /// <summary>
+    /// Makes a session wait for a lock. The request is sent as the operator, who can act in any session.
+    /// </summary>
     private void LetWait(long session)
     {
         Identity all = IdentityOf(AccessMatrix.Operator);

@@ -12,7 +12,7 @@ public sealed class AccessTokenCacheTests
     private readonly TaskCompletionSource<QueryAnswer> _never = new();
 
     [Fact]
-    public async Task A_token_that_the_local_replica_knows_is_accepted_even_after_an_earlier_lookup_was_canceled()
+    public async Task A_locally_known_token_is_accepted_even_after_an_earlier_lookup_was_canceled()
     {
         await using HttpMemoryGateway group = RespondingGroup(new QueryAnswer { AccessTokens = { new AccessTokenInfo { Identity = "shop" } } });
         AccessTokenCache cache = new(group, TimeProvider.System);
@@ -26,7 +26,7 @@ public sealed class AccessTokenCacheTests
     }
 
     [Fact]
-    public async Task A_token_that_the_local_replica_does_not_know_reports_NoQuorum_because_it_might_be_new()
+    public async Task Looking_up_an_unknown_token_without_a_quorum_returns_NoQuorum()
     {
         await using HttpMemoryGateway group = RespondingGroup(new QueryAnswer { Error = ErrorCode.TokenNotFound });
         Assert.Equal((null, ErrorCode.NoQuorum),
@@ -50,7 +50,7 @@ public sealed class AccessTokenCacheTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Lookups_for_an_address_with_many_invalid_tokens_are_throttled_but_still_find_a_valid_token(bool isCurrent)
+    public async Task An_address_throttled_for_invalid_tokens_can_still_authenticate_with_a_valid_token(bool isCurrent)
     {
         const int AtOnce = TokenSender.MaxPerSecond + 1, Sent = 200;
         TaskCompletionSource quorum = new();

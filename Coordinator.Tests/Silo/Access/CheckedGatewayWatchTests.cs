@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Coordinator.Tests.Silo;
 
-/// <summary>Tests the checks that a watch passes on its way to the group.</summary>
+/// <summary>Tests the checks that the silo performs before it forwards a watch to the Raft group.</summary>
 public sealed class CheckedGatewayWatchTests
 {
     private static readonly Watch Valid = new() { Config = new WatchConfig { Key = "k" } };

@@ -77,7 +77,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task No_response_allows_a_foreign_origin_to_read_it() =>
+    public async Task A_foreign_origin_is_never_allowed_to_read_a_response() =>
         Assert.DoesNotContain("Access-Control-Allow-Origin",
             (await SendFromAsync("GET", "/v1/status", "https://evil.example")).Headers.Keys);
 
@@ -99,7 +99,7 @@ public sealed class HttpGuardTests : IAsyncLifetime
     [Theory]
     [InlineData("*")]
     [InlineData("HTTPS://Console.Example:443/")]
-    public async Task An_origin_that_is_allowed_by_a_wildcard_or_another_spelling_can_read_responses(string allowed)
+    public async Task An_origin_that_matches_a_wildcard_or_an_equivalent_URL_can_read_responses(string allowed)
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.AllowedOrigins = [allowed]);
         Task<HttpReply> SendAsync(string method) => silo.SendAsync(method, "/v1/config", null, request =>

@@ -8,7 +8,7 @@ using Microsoft.IdentityModel.Tokens;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests callers that authenticate with a JSON Web Token from an identity provider whose signing keys are in a file.
+/// Tests callers that authenticate with a JSON Web Token. The identity provider's signing keys are read from a file.
 /// </summary>
 public sealed class JwtTests : IAsyncLifetime, IDisposable
 {
@@ -107,7 +107,7 @@ public sealed class JwtTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Signing_keys_are_reloaded_from_their_file_and_an_unreadable_file_is_reported_to_the_caller()
+    public async Task Token_validation_uses_the_current_contents_of_the_signing_key_file()
     {
         using var next = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         WriteKeys(next);

@@ -67,7 +67,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public async Task A_silo_without_a_key_neither_stores_a_secret_as_plaintext_nor_returns_ciphertext()
+    public async Task A_silo_without_the_encryption_key_rejects_reads_and_writes_of_secrets()
     {
         await using StateGateway group = new();
         await using HttpTestSilo first = await HttpTestSilo.StartAsync(group, options => options.SecretKeys = [Key]);
@@ -113,7 +113,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void Encryption_is_deterministic_for_a_request_and_bound_to_the_configuration_key()
+    public void Encryption_depends_on_the_request_and_on_the_name_of_the_configuration_key()
     {
         SecretKey key = new(Key.Span);
         byte[] value = Encoding.UTF8.GetBytes("hunter2");
@@ -157,7 +157,7 @@ public sealed class SecretValueTests
     }
 
     [Fact]
-    public void A_key_file_is_read_in_common_encodings_and_errors_do_not_reveal_its_content()
+    public void Reading_a_key_file_supports_common_encodings_and_keeps_the_key_out_of_errors()
     {
         string file = Path.GetTempFileName();
         try

@@ -25,7 +25,7 @@ public sealed class BackupScheduleTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_backup_downloads_the_snapshot_from_another_silo_for_a_group_that_has_no_local_peer()
+    public async Task A_backup_downloads_a_groups_snapshot_from_another_silo_if_the_group_has_no_local_peer()
     {
         await using HttpTestSilo other = await HttpTestSilo.StartAsync([new HttpMemoryGateway(), new HttpMemoryGateway(1)]);
         other.GroupAt(1).Saving = Whole;

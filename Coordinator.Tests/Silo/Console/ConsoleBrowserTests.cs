@@ -26,7 +26,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task Searching_for_a_lock_shows_its_holder_and_the_session_that_ultimately_blocks_it()
+    public async Task Searching_for_a_lock_shows_the_holder_and_the_root_blocker()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(_silo.Address);
@@ -215,7 +215,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task An_action_that_was_sent_cannot_be_canceled_and_shows_an_unknown_outcome_if_no_response_arrives()
+    public async Task An_action_shows_an_unknown_outcome_if_no_response_arrives()
     {
         await HoldAsync();
         IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/held/lock/orders%2F42"));
@@ -239,7 +239,7 @@ public sealed class ConsoleBrowserTests(ChromiumFixture chromium) : IClassFixtur
     }
 
     [ChromiumFact]
-    public async Task The_console_recovers_when_a_starting_server_becomes_able_to_report_the_users_permissions()
+    public async Task The_console_loads_the_users_permissions_once_the_server_has_started()
     {
         long session = await CreateAsync("worker-1");
         for (int i = 0; i < 100; i++)

@@ -28,7 +28,8 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         _silo = await HttpTestSilo.StartAsync(_group, options => options.OperatorToken = OperatorToken);
         _jobs = new JobGroup(_group.Log);
         _instance = _group.Log.Create(ttl: 24 * Hour, metadata: "shop-7f9c/worker-1");
-        // The page shows the remaining time to the minute, so read the clock after the silo has started.
+        // Read the clock only after the silo has started, because the page shows the remaining time in minutes and a
+        // slow start would change that value.
         _now = DateTimeOffset.UtcNow;
     }
 

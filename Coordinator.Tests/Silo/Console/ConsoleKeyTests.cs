@@ -44,7 +44,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task Invalid_JSON_is_rejected_with_its_line_number_unless_the_user_confirms_it_is_not_JSON()
+    public async Task The_editor_rejects_invalid_JSON_unless_the_user_confirms_that_the_value_is_not_JSON()
     {
         await PutAsync("app/limits", """{"Max":20}""");
         IPage page = await OpenAsync("app/limits");
@@ -116,7 +116,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task The_rollback_dialog_previews_and_applies_a_rollback_even_if_the_keys_span_many_result_pages()
+    public async Task The_rollback_dialog_handles_keys_that_span_several_result_pages()
     {
         // Each page of the key listing holds only one of these values, because two of them exceed 1 MiB.
         string large = new('x', 600_000);
@@ -150,7 +150,7 @@ public sealed class ConsoleKeyTests(ChromiumFixture chromium) : IClassFixture<Ch
     }
 
     [ChromiumFact]
-    public async Task A_rollback_shows_a_new_preview_instead_of_running_if_keys_changed_since_the_last_preview()
+    public async Task A_rollback_is_previewed_again_if_keys_changed_since_the_last_preview()
     {
         long revision = await PutAsync("app/size", "10");
         await PutAsync("app/size", "11");

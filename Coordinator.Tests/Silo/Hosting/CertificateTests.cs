@@ -33,7 +33,7 @@ public sealed class CertificateTests : IDisposable
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task The_silo_serves_clients_that_trust_its_CA_and_uses_a_renewed_certificate_without_a_restart()
+    public async Task The_silo_uses_a_renewed_certificate_without_a_restart()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -68,8 +68,8 @@ public sealed class CertificateTests : IDisposable
         using EventLog log = new(events);
         ServerCertificate certificate = new(new CertificateOptions(mounted.PathOf("tls.crt"), mounted.PathOf("tls.key"), null), log, time);
 
-        // Mount the new certificate with the old key. This simulates Kubernetes swapping the folder while the silo is
-        // between reading the two files.
+        // Mount the new certificate with the old key. This simulates Kubernetes swapping the folder after the silo has
+        // read only one of the two files.
         mounted.Renew(("tls.crt", second.Pem), ("tls.key", first.KeyPem));
         time.Pass(TimeSpan.FromSeconds(1));
         Assert.Equal(first.Certificate.Thumbprint, certificate.Current.TargetCertificate.Thumbprint);
@@ -144,7 +144,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_health_command_trusts_only_the_current_certificate_of_the_silo_also_after_a_renewal()
+    public async Task The_health_command_trusts_only_the_silos_current_certificate()
     {
         await MakeAsync();
         await using WebServer server = await StartAsync(Silo);
@@ -226,7 +226,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Running_the_certificates_command_again_reuses_the_CA_and_keeps_private_keys_owner_only()
+    public async Task Running_the_certificates_command_again_reuses_the_CA()
     {
         await MakeAsync();
         string authority = File.ReadAllText(Authority);

@@ -75,7 +75,7 @@ public sealed class ContainerTests : IDisposable
     [InlineData("127.0.0.1:7400")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true")]
     [InlineData("[::]:7400", "Coordinator:Listen", "http://*:7400", "Coordinator:AllowInsecure", "true", "Coordinator:DataFolder", "")]
-    public void The_regular_defaults_apply_instead_of_the_image_defaults_when_an_external_database_is_configured(string listen, params string[] settings)
+    public void Image_defaults_do_not_apply_when_an_external_database_is_configured(string listen, params string[] settings)
     {
         (string, string)[] given = [("ConnectionStrings:Coordinator", "Host=db;Username=coordinator;Database=coordinator"),
             .. settings.Chunk(2).Select(pair => (pair[0], pair[1].Length == 0 ? Volume : pair[1]))];
@@ -125,8 +125,8 @@ public sealed class ContainerTests : IDisposable
         OwnCertificate.EnsureFor(options, wrong);
         using var authority = X509Certificate2.CreateFromPem(File.ReadAllText(OwnCertificate.AuthorityOf(options.Certificate!)));
 
-        // A new host name requires a new certificate. Its validity period cannot start before that of the CA. Later
-        // starts reuse the new certificate.
+        // A new host name requires a new certificate, which later starts reuse. The certificate's validity period
+        // cannot start before the CA's validity period.
         CoordinatorOptions renamed = options with { AllowedHosts = ["silo1.example"] };
         string second = Made(renamed);
         using (var certificate = X509Certificate2.CreateFromPem(second))

@@ -66,7 +66,7 @@ public sealed class IntermediateAuthorityTests : IDisposable
     [InlineData(false, null, true)]
     [InlineData(false, "silo.example", true)]
     [InlineData(false, "other.example", false)]
-    public async Task Orleans_silos_that_trust_only_the_root_CA_connect_if_the_certificate_matches_a_configured_name(bool isGateway, string? name, bool isLetIn)
+    public async Task Orleans_silos_accept_a_certificate_from_an_intermediate_CA_if_it_matches_a_configured_name(bool isGateway, string? name, bool isLetIn)
     {
         using SignedCertificate silo = _between.Silo("silo.example");
         string certificate = Write("silo.pem", silo.Pem + _between.Pem + silo.KeyPem);

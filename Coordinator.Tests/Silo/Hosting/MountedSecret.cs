@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Simulates a secret mounted by Kubernetes. Each file is a link into <c>..data</c>, which is a link to the folder of
-/// the current version. A renewal replaces only that link, so the timestamps of the file links do not change.
+/// Simulates a secret mounted by Kubernetes. Each file is a symbolic link into <c>..data</c>, and <c>..data</c> is a
+/// symbolic link to the folder of the current version. A renewal replaces only <c>..data</c>, so the timestamps of the
+/// files' links do not change.
 /// </summary>
 internal sealed class MountedSecret(string folder)
 {

@@ -42,8 +42,8 @@ public sealed class ReadyMessageTests
     }
 
     /// <summary>
-    /// A silo that listens on loopback is unreachable from other machines. The ready message's hint for adding a silo
-    /// on another machine must then say to change the listen address.
+    /// A silo that listens on loopback is unreachable from other machines. In that case, the ready message must advise
+    /// changing the listen address before adding a silo on another machine.
     /// </summary>
     [Theory]
     [InlineData("http://127.0.0.1:7400", null, "restart this server on an address that they can reach")]

@@ -15,7 +15,7 @@ public sealed class ServiceManagerTests
     private readonly TaskCompletionSource _starting = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
-    public async Task A_silo_that_waits_for_other_silos_reports_ready_to_systemd_so_that_it_does_not_block_the_boot()
+    public async Task A_silo_reports_ready_to_systemd_while_it_waits_for_other_silos()
     {
         Manager systemd = new();
         Task following = new ServiceManager(systemd, NullLogger.Instance, new HurriedTime()).FollowAsync(_starting.Task);
@@ -30,7 +30,7 @@ public sealed class ServiceManagerTests
     }
 
     [Fact]
-    public async Task Readiness_is_reported_when_the_silo_serves_and_not_when_startup_fails()
+    public async Task Readiness_is_reported_only_after_a_successful_startup()
     {
         Manager systemd = new();
         ServiceManager reported = new(systemd, NullLogger.Instance, TimeProvider.System);

@@ -45,7 +45,7 @@ public sealed class HttpConfigTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_prefix_can_be_rolled_back_and_reading_a_compacted_revision_returns_410_Gone()
+    public async Task A_prefix_can_be_rolled_back_to_an_earlier_revision()
     {
         await PutAsync("app/x", "one");
         await PutAsync("app/x", "two");

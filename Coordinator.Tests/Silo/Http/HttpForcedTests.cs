@@ -21,7 +21,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [Fact]
     public async Task Acquiring_several_resources_returns_a_token_floor_for_each_resource()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, AlsoFloors = { 4, 9 } });
 
         HttpReply response = await PostAsync("locks/a/acquire",
             """{"sessionId":7,"also":[{"name":"b","mode":"shared"},{"kind":"semaphore","name":"s","permits":2,"limit":5}]}""");
@@ -49,7 +49,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("leases", HoldingKind.Lease)]
     public async Task Force_release_and_request_release_work_for_every_resource_kind(string path, HoldingKind kind)
     {
-        Response(new CommandResult { Outcome = Outcome.Done });
+        Respond(new CommandResult { Outcome = Outcome.Done });
 
         await PostAsync($"{path}/a/b/force-release", """{"token":5,"reason":"hangs"}""");
         HttpReply asked = await PostAsync($"{path}/a/b/request-release", """{"sessionId":"7","requestId":2,"reason":"please"}""");
@@ -96,9 +96,9 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [Fact]
     public async Task Cancel_wait_request_cancels_the_wait_or_reports_that_the_lock_was_already_granted()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4 });
         HttpReply granted = await PostAsync("sessions/7/cancel-wait", """{"requestId":2}""");
-        Response(new CommandResult { Outcome = Outcome.Cancelled, Token = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Cancelled, Token = 9 });
         HttpReply cancelled = await PostAsync("sessions/7/cancel-wait", """{"entryIndex":"8","releaseIfGranted":true}""");
 
         Assert.Equal("""{"sessionId":"7","cancelled":false,"token":9,"floor":4}""", granted.Text.TrimEnd());
@@ -119,7 +119,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     [InlineData("x", "")]
     public async Task Trace_id_comes_from_the_header_when_the_body_has_none(string header, string expected)
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, TtlUs = 1 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9, TtlUs = 1 });
         foreach ((string path, string body) in new[]
             {
                 ("locks/a/acquire", """{"sessionId":7}"""),
@@ -171,7 +171,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waiting_requests_and_event_streams_cannot_use_up_the_connections_needed_to_release_a_lock()
+    public async Task Waiting_requests_and_event_streams_leave_connections_free_for_lock_releases()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync(options => options.ConnectionsMax = 4);
         ScriptedWatches watches = new(silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
@@ -194,7 +194,7 @@ public sealed class HttpForcedTests : IAsyncLifetime
             silo.SendAsync("POST", "/v1/locks/a/acquire", $$"""{"sessionId":"{{session}}","waitSeconds":"unbounded"}""");
     }
 
-    private void Response(CommandResult result) =>
+    private void Respond(CommandResult result) =>
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = result });
 
     private Task<HttpReply> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);

@@ -19,7 +19,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Request_is_routed_to_the_group_that_owns_its_key_and_the_response_reports_that_group()
+    public async Task Request_is_routed_to_the_group_that_owns_its_key()
     {
         for (int group = 0; group < Groups; group++)
         {
@@ -31,7 +31,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Session_is_created_in_the_group_of_its_namespace_and_its_id_includes_the_group_number()
+    public async Task Session_is_created_in_the_group_that_owns_its_namespace()
     {
         string session = await CreateSessionAsync(2);
         Assert.Matches("^2-[1-9][0-9]*$", session);
@@ -177,7 +177,7 @@ public sealed class HttpGroupsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Status_reports_the_lowest_fault_tolerance_of_all_groups_or_none_if_one_is_unknown()
+    public async Task Status_reports_the_lowest_fault_tolerance_of_all_groups()
     {
         foreach (int group in Enumerable.Range(0, Groups))
             _silo.GroupAt(group).Survives = group == 1 ? 0 : 2;

@@ -17,9 +17,9 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
     [Fact]
-    public async Task Lock_can_be_acquired_as_shared_upgraded_or_reentrant()
+    public async Task Acquire_supports_shared_upgrade_and_reentrant_requests()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4, Holds = 2 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 4, Holds = 2 });
 
         HttpReply response = await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"shared","maxHoldSeconds":2,"lockDelaySeconds":0.5}""");
         await PostAsync("locks/a/b/acquire", """{"sessionId":7,"mode":"upgrade"}""");
@@ -45,7 +45,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [InlineData("elections/e/campaign", """{"sessionId":7,"maxHoldSeconds":0}""")]
     public async Task A_maximum_hold_time_of_zero_means_no_limit(string path, string body)
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
 
         await PostAsync(path, body);
 
@@ -55,10 +55,10 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task Permits_of_a_semaphore_are_acquired_and_released()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
         await PostAsync("semaphores/s/acquire", """{"sessionId":7,"permits":2,"limit":5,"waitSeconds":5}""");
         await PostAsync("semaphores/s/acquire", """{"sessionId":7,"limit":5}""");
-        Response(new CommandResult { Outcome = Outcome.Released, Token = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Released, Token = 9 });
         HttpReply released = await PostAsync("semaphores/s/release", """{"sessionId":7,"token":9,"permits":2}""");
 
         Assert.True(released.Json.GetProperty("released").GetBoolean());
@@ -71,11 +71,11 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task Candidate_can_campaign_proclaim_hand_over_and_resign()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 9, Floor = 9 });
         await PostAsync("elections/e/campaign", """{"sessionId":7,"value":"host-1","waitSeconds":"unbounded"}""");
-        Response(new CommandResult { Outcome = Outcome.Done, Token = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Done, Token = 9 });
         HttpReply proclaimed = await PostAsync("elections/e/proclaim", """{"sessionId":7,"value":"host-2"}""");
-        Response(new CommandResult { Outcome = Outcome.Released, Token = 9 });
+        Respond(new CommandResult { Outcome = Outcome.Released, Token = 9 });
         await PostAsync("elections/e/hand-over", """{"sessionId":7,"toSessionId":"8"}""");
         await PostAsync("elections/e/resign", """{"sessionId":7}""");
 
@@ -93,14 +93,14 @@ public sealed class HttpHoldingTests : IAsyncLifetime
     [Fact]
     public async Task A_lease_is_acquired_renewed_and_released_without_a_session()
     {
-        Response(new CommandResult { Outcome = Outcome.Granted, Token = 43, Floor = 43, TtlUs = 30_000_000 });
+        Respond(new CommandResult { Outcome = Outcome.Granted, Token = 43, Floor = 43, TtlUs = 30_000_000 });
         JsonElement lease = (await PostAsync("leases/l/acquire", """{"owner":"job-7","ttlSeconds":30}""")).Json;
         Assert.Equal(
             ("43", 43L, 30m),
             (lease.GetProperty("leaseId").GetString(), lease.GetProperty("token").GetInt64(),
                 lease.GetProperty("expiresInSeconds").GetDecimal()));
 
-        Response(new CommandResult { Error = ErrorCode.LeaseNotFound });
+        Respond(new CommandResult { Error = ErrorCode.LeaseNotFound });
         HttpReply late = await PostAsync("leases/l/renew", """{"leaseId":"43"}""");
 
         late.AssertProblem(ErrorCode.LeaseNotFound);
@@ -127,7 +127,7 @@ public sealed class HttpHoldingTests : IAsyncLifetime
         Assert.Empty(_silo.Group.Proposed);
     }
 
-    private void Response(CommandResult result) =>
+    private void Respond(CommandResult result) =>
         _silo.Group.Executing = (_, _) => Task.FromResult(new CommandAnswer { Result = result });
 
     private Task<HttpReply> PostAsync(string path, string body) => _silo.SendAsync("POST", $"/v1/{path}", body);

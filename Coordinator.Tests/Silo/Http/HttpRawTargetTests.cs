@@ -94,7 +94,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_last_path_segment_of_a_POST_is_the_action_and_the_segments_before_it_are_the_lock_name()
+    public async Task The_last_segment_of_a_POST_path_is_the_action_and_not_part_of_the_lock_name()
     {
         string session = await _silo.CreateSessionAsync();
         foreach (string name in new[] { "acquire", "x/acquire", "a/release", "locks", "x%2Facquire" })
@@ -108,7 +108,7 @@ public sealed class HttpRawTargetTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_request_with_an_absolute_URL_addresses_the_same_resource_as_one_with_only_a_path()
+    public async Task An_absolute_request_URL_addresses_the_same_resource_as_its_path_alone()
     {
         string origin = $"http://127.0.0.1:{_silo.Address.Port}";
         Assert.Equal(HttpStatusCode.OK, (await _silo.SendTargetAsync($"{origin}/v1/config/a%2Fb", "PUT")).Status);

@@ -58,7 +58,7 @@ public sealed class HttpResourceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lock_is_acquired_shown_denied_to_other_sessions_and_released()
+    public async Task A_lock_is_denied_to_other_sessions_until_it_is_released()
     {
         string mine = await _silo.CreateSessionAsync(), other = await _silo.CreateSessionAsync();
 

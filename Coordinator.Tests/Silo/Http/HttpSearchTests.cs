@@ -14,7 +14,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
     private HttpTestSilo _silo = null!;
 
     public async Task InitializeAsync() => _silo = await HttpTestSilo.StartAsync(
-        [.. Enumerable.Range(0, Groups).Select(group => new HttpMemoryGateway(group) { Querying = query => Task.FromResult(Response(group, query)) })]);
+        [.. Enumerable.Range(0, Groups).Select(group => new HttpMemoryGateway(group) { Querying = query => Task.FromResult(Respond(group, query)) })]);
 
     public async Task DisposeAsync() => await _silo.DisposeAsync();
 
@@ -83,7 +83,7 @@ public sealed class HttpSearchTests : IAsyncLifetime
     }
 
     /// <summary>Simulates a Raft group that has two locks and returns one lock per page of search results.</summary>
-    private static QueryAnswer Response(int group, Query query)
+    private static QueryAnswer Respond(int group, Query query)
     {
         string[] names = [.. new[] { $"{group}/a", $"{group}/b:c" }.Where(name => string.CompareOrdinal(name, query.FindHoldings.AfterName) > 0)];
         return new QueryAnswer

@@ -75,7 +75,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_that_starts_with_a_change_first_sends_a_progress_event()
+    public async Task A_progress_event_is_sent_first_even_if_a_change_is_already_available()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(8, ScriptedWatches.Put("a", 7))] };
         using EventReader reader = await EventReader.OpenAsync(_silo.Client, Path + "&from=7");
@@ -257,7 +257,7 @@ public sealed class HttpWatchTests : IAsyncLifetime
             Assert.Null(await reader.NextAsync());
         }
         Assert.Equal(1, watches.Opened);
-        // A client that accepts more than event streams gets an HTTP error status instead.
+        // A client that also accepts other content types gets an HTTP error status instead of an error event.
         (await _silo.SendAsync("GET", path)).AssertProblem(ErrorCode.NoQuorum);
     }
 

@@ -48,8 +48,8 @@ public sealed class InterfacesInApplicationTests
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app));
         Assert.Equal(HttpStatusCode.Unauthorized, await AskAsync(app, token: "crd_unknown"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, token: OperatorToken));
-        // A user whom the host application has authenticated is accepted, even if the request carries a token that only
-        // the application understands.
+        // The API accepts a user whom the host application has authenticated, even if the request carries a token that
+        // only the application understands.
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera"));
         Assert.Equal(HttpStatusCode.OK, await AskAsync(app, user: "vera", token: "the application's own"));
     }
@@ -59,7 +59,7 @@ public sealed class InterfacesInApplicationTests
     [InlineData(true, " ", true)]
     [InlineData(true, OperatorToken, false)]
     [InlineData(false, null, false)]
-    public async Task An_application_without_an_operator_token_is_warned_that_all_its_users_can_administer(
+    public async Task A_warning_is_logged_if_authentication_is_required_but_no_operator_token_is_set(
         bool requiresAuthentication, string? token, bool isWarned)
     {
         ConcurrentDictionary<int, int> events = new();
@@ -84,7 +84,7 @@ public sealed class InterfacesInApplicationTests
     }
 
     [Fact]
-    public async Task A_proxy_can_strip_a_path_prefix_with_or_without_a_forwarded_header()
+    public async Task The_API_works_behind_a_proxy_that_strips_a_path_prefix()
     {
         await using WebApplication app = await StartAsync(_ => { });
         using HttpClient browser = new(new HttpClientHandler { AllowAutoRedirect = false }) { BaseAddress = new Uri(app.Urls.Single()) };

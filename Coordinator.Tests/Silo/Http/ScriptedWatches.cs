@@ -6,8 +6,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Fake watches whose batches of events (pages) the test supplies, with one channel per watch in the order of opening.
-/// It also counts the batches that the HTTP API requests.
+/// Provides fake watches. The test supplies each watch's batches of events (pages) through a separate channel, and the
+/// channels are numbered in the order in which the watches were opened. This class also counts the batches that the
+/// HTTP API requests.
 /// </summary>
 internal sealed class ScriptedWatches
 {

@@ -8,7 +8,8 @@ namespace Coordinator.Tests.Silo;
 public sealed class SiloPortsTests : IDisposable
 {
     /// <summary>
-    /// A separate loopback address, because other tests and their silos take ports on the usual address concurrently.
+    /// A loopback address that only these tests use. Other tests run concurrently and take ports on the default
+    /// loopback address.
     /// </summary>
     private static readonly IPAddress Own = OperatingSystem.IsLinux() ? IPAddress.Parse("127.0.0.2") : IPAddress.Loopback;
 
@@ -42,7 +43,7 @@ public sealed class SiloPortsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_port_that_another_process_has_taken_is_replaced_and_the_other_port_is_kept()
+    public async Task A_silo_replaces_only_the_port_that_another_process_has_taken()
     {
         SiloPorts first = await OpenAsync();
         first.Keep();
@@ -74,8 +75,7 @@ public sealed class SiloPortsTests : IDisposable
         ports.EndTurn();
         Assert.False(ports.TryOthers());
         stranger.Dispose();
-        // Retry until the port is free, because a process that another test starts can briefly inherit the listening
-        // socket.
+        // Retry until the port is free. A child process of another test can briefly inherit the listening socket.
         await WireConnectionTests.WaitUntilAsync(ports.TryOthers);
         Assert.Equal(taken, isSilo ? ports.Silo : ports.Gateway);
     }

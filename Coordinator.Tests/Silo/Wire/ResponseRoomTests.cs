@@ -38,7 +38,7 @@ public sealed class ResponseRoomTests
     }
 
     [Fact]
-    public async Task A_canceled_waiter_leaves_the_capacity_to_the_next_waiter()
+    public async Task Canceling_a_waiting_request_lets_the_next_request_reserve_the_buffer_capacity()
     {
         ResponseBudget room = new(10);
         using CancellationTokenSource leaving = new();

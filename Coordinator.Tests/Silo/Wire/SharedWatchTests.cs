@@ -16,8 +16,8 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     private const int Many = 3 * SharedWatches.MinWatchers;
 
     /// <summary>
-    /// The smaller buffer holds only a few batches of events, so most watchers repeatedly fall behind the shared watch
-    /// and rejoin it.
+    /// In the test case with the smaller buffer, only a few batches of events fit. Most watchers therefore repeatedly
+    /// fall behind the shared watch and rejoin it.
     /// </summary>
     [Theory]
     [InlineData(1024 * 1024)]
@@ -70,14 +70,14 @@ public sealed class SharedWatchTests(ServedGroup served) : IClassFixture<ServedG
     }
 
     /// <summary>
-    /// The shared watch hands these event batches to each watcher, because the history might be compacted before a
-    /// watcher could request them again.
+    /// The shared watch passes these event batches directly to each watcher. A watcher cannot safely request the
+    /// batches again, because the history might be compacted in the meantime.
     /// </summary>
     [Theory]
     [InlineData("an error")]
     [InlineData("more than there is room for")]
     [InlineData("a revision of two pages")]
-    public async Task Event_batches_that_cannot_be_queued_immediately_are_handed_to_each_watcher_to_send(string what)
+    public async Task A_shared_watch_passes_event_batches_to_its_watchers_if_it_cannot_queue_the_batches(string what)
     {
         WatchPage small = ScriptedWatches.Page(9, ScriptedWatches.Put("k", 8));
         WatchPage[] owed = what switch

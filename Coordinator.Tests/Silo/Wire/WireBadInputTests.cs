@@ -4,8 +4,9 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Sends an invalid frame for every kind of request. Each gets a specific error code, none reaches the group, and the
-/// connection stays open. Every request that is added to the contracts must also be added here.
+/// Sends an invalid frame for every kind of request. Each frame must get a specific error code and must not reach the
+/// Raft group. The connection must stay open. When you add a request to the contracts, also add an invalid example
+/// here.
 /// </summary>
 public sealed class WireBadInputTests : IAsyncLifetime
 {

@@ -110,7 +110,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_client_is_notified_once_when_a_session_that_it_kept_alive_ends()
+    public async Task A_client_is_notified_once_when_its_session_ends()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await CreateSessionAsync(client, 1);
@@ -127,7 +127,7 @@ public sealed class WireConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stopping_silo_sends_goodbye_completes_pending_requests_and_closes()
+    public async Task A_stopping_silo_sends_goodbye_and_completes_pending_requests_before_it_closes_the_connection()
     {
         PatientTime time = new(ResponseGrace);
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync([new HttpMemoryGateway()], time: time);

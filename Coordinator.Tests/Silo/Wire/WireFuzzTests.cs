@@ -31,7 +31,8 @@ public sealed class WireFuzzTests(ITestOutputHelper output) : IAsyncLifetime
         for (int i = 0; i < 1000; i++)
         {
             await client.SendMessageAsync(Damage(Message(i + 1, random), random));
-            // Send a keep-alive as a marker. Its response shows that the corrupted message before it was processed.
+            // Send a keep-alive as a marker. The keep-alive response shows that the server has processed the preceding
+            // corrupted message.
             long marker = 1_000_000_000 + i;
             await SendMarkerAsync(client, marker);
             if (await EndsByNameAsync(client, marker))

@@ -121,7 +121,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_at_the_size_limit_is_read_and_one_byte_more_is_rejected()
+    public async Task A_message_is_rejected_only_if_it_exceeds_the_size_limit()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         byte[] message = FullMessage();
@@ -143,7 +143,7 @@ public sealed class WireLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_request_beyond_the_open_request_limit_is_rejected_immediately_but_keep_alives_are_not()
+    public async Task The_open_request_limit_rejects_further_requests_except_keep_alives()
     {
         using WireTestClient client = await _silo.ConnectAsync();
         long session = await WireConnectionTests.CreateSessionAsync(client, 1);
@@ -297,8 +297,8 @@ public sealed class WireLimitTests : IAsyncLifetime
         using WireTestClient other = await _silo.ConnectAsync();
         await other.AskAsync(WireConnectionTests.Put(1, new byte[Limits.ValueBytesMax]));
         using WireTestClient client = await _silo.ConnectAsync();
-        // The client requests megabytes of data and reads none of it. The silo eventually disconnects it, so its sends
-        // fail.
+        // The client requests megabytes of data but never reads the responses. The silo eventually closes the
+        // connection, and the client's next send fails.
         await Assert.ThrowsAnyAsync<Exception>(async () =>
         {
             for (int i = 1; i < 100_000; i++)

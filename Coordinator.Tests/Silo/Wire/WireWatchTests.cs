@@ -52,14 +52,14 @@ public sealed class WireWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_abandoned_watch_ends_without_a_response_and_frees_its_id_and_slot_immediately()
+    public async Task Abandoning_a_watch_immediately_frees_its_id_and_its_slot_in_the_watch_limit()
     {
         ScriptedWatches watches = new(_silo.Group) { Beginning = [ScriptedWatches.Page(7)] };
         using WireTestClient client = await _silo.ConnectAsync();
         for (int i = 0; i < 50; i++)
         {
-            // Use a different key in each iteration. Otherwise, the new watches and those that are still ending could
-            // be numerous enough for the silo to merge them into one shared watch.
+            // Use a different key in each iteration. If too many watches use the same key, including watches that are
+            // still ending, the silo merges them into one shared watch.
             await client.SendAsync(Config(1, $"k{i}"), Config(2, $"k{i}"), Config(3, $"k{i}"));
             for (int page = 0; page < 3; page++)
                 Assert.Equal(ErrorCode.Ok, (await client.ReceiveAsync())!.WatchPage.Error);
@@ -164,7 +164,7 @@ public sealed class WireWatchTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task The_silo_stops_fetching_watch_events_for_a_client_that_does_not_read_and_then_disconnects_it()
+    public async Task The_silo_stops_fetching_watch_events_when_the_client_stops_reading()
     {
         await using HttpTestSilo silo = await StartAsync(TimeSpan.FromSeconds(3));
         ScriptedWatches watches = new(silo.Group)

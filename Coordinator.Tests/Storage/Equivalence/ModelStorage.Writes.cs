@@ -29,8 +29,9 @@ internal sealed partial class ModelStorage
             case ScriptStep.WritesKilled writes:
                 return Kill(writes.Sending);
             case ScriptStep.WritesOvertaken writes:
-                // The write statement checks the row only after locking it. It therefore behaves as if it had been sent
-                // after the takeover, so the model runs the takeover first.
+                // The write statement checks the peer's row only after locking the row. The write therefore behaves as
+                // if it had been sent after the other client activated the peer. For this reason, the model runs the
+                // activation first.
                 StepResult taken = Settle(Begin(writes.Taking));
                 return Settle(Begin(writes.Sending, StorageFaults.None)).And(taken);
             case ScriptStep.WritesWhileTaken writes:

@@ -8,8 +8,9 @@ namespace Coordinator.Tests.Storage.Equivalence;
 /// <summary>Runs scripts on the simulator's database model, in virtual time.</summary>
 internal sealed partial class ModelStorage : IScriptedStorage
 {
-    // BegunUs exceeds the total latency of a healthy database. A deliberately slow commit (CommitUs) takes longer than
-    // BegunUs, and SettledUs lets both finish before the next step starts.
+    // These durations are in microseconds. BegunUs is longer than any operation on a healthy database. CommitUs is the
+    // duration of a deliberately slow commit and is longer than BegunUs. SettledUs is long enough for all operations to
+    // finish before the next script step starts.
     private const long BegunUs = 400;
     private const long CommitUs = 10_000;
     private const long SettledUs = 50_000;
@@ -176,7 +177,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
     private static Pending<T> Begin<T>(Action<Action<T>> ask)
     {
         var pending = new Pending<T>();
-        ask(pending.Response);
+        ask(pending.Respond);
         return pending;
     }
 
@@ -196,7 +197,7 @@ internal sealed partial class ModelStorage : IScriptedStorage
         /// Records only the first response, because one of the deliberately injected bugs makes the model respond
         /// twice.
         /// </summary>
-        public void Response(T value)
+        public void Respond(T value)
         {
             if (IsCompleted)
                 return;

@@ -149,8 +149,8 @@ internal sealed partial class PostgresStorage
     }
 
     /// <summary>
-    /// Starts a write, and waits until it is paused by the test's trigger or has completed because it was rejected
-    /// earlier.
+    /// Starts a write, and waits until the test's trigger has paused the write. Also returns if the write is rejected
+    /// before it reaches the trigger.
     /// </summary>
     private async Task<Task<WriteOutcome>> BeginAsync(Sending sending)
     {

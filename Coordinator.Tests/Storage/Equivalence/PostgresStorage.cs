@@ -187,7 +187,8 @@ internal sealed partial class PostgresStorage(
     }
 
     /// <summary>
-    /// Waits until one more of the client's sessions is waiting for a lock, or until <paramref name="end"/> completes.
+    /// Waits until the number of the client's sessions that are waiting for a lock increases, or until
+    /// <paramref name="end"/> completes.
     /// </summary>
     private Task UntilWaitsAsync(ScriptClient client, long before, Task end) =>
         ScriptClient.UntilAsync(async () => end.IsCompleted || await steered.WaitingAsync(client.Name) > before);

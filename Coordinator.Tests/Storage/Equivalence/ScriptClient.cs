@@ -15,16 +15,16 @@ internal enum Held
 }
 
 /// <summary>
-/// One silo's connection to the database, through its own proxy. A script step delays or cuts only connections that
-/// were open and responsive before the step.
+/// One silo's connection to the database in a storage test script. The connection passes through its own proxy. A
+/// script step delays or closes a connection only if the connection was open and responsive before the step.
 /// </summary>
 internal sealed class ScriptClient(string name, PeerDatabase database, PostgresProxy proxy)
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
     private static readonly PeerKey Nobody = new(int.MaxValue, new PeerId(1));
 
-    // The maximum number of idle connections that a script's client has. The pool hands them out in rotation, so this
-    // many probes reach all of them.
+    // The maximum number of idle connections in the client's connection pool. The pool uses its connections in
+    // rotation, so the same number of probe requests tests every connection.
     private const int MaxIdle = 3;
 
     private bool _writes;
@@ -42,8 +42,8 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     }
 
     /// <summary>
-    /// Cuts the client side of the connections. PostgreSQL continues to execute what it has received, and delayed
-    /// requests can still be delivered to it.
+    /// Closes the client side of the connections. PostgreSQL continues to execute the statements that it has received,
+    /// and the proxy can still deliver delayed requests to PostgreSQL.
     /// </summary>
     public void Abandon()
     {
@@ -60,15 +60,18 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
 
     public void WriterWasLost() => _writes = false;
 
-    /// <summary>Makes a broken writer connection fail, so that the next write does not use it.</summary>
+    /// <summary>
+    /// Sends a dummy write to expose a broken writer connection, so that the next real write does not use that
+    /// connection.
+    /// </summary>
     public Task DropWriterAsync() => WriteToMissingPeerAsync();
 
     /// <summary>Delivers the requests that the proxy has delayed, and waits for PostgreSQL's response.</summary>
     public async Task LandAsync()
     {
-        long responded = proxy.CompletedBytes;
+        long responded = proxy.ResponseBytes;
         proxy.Release();
-        await UntilAsync(() => proxy.CompletedBytes > responded);
+        await UntilAsync(() => proxy.ResponseBytes > responded);
     }
 
     public async Task ReadyToWriteAsync()
@@ -88,8 +91,8 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     }
 
     /// <summary>
-    /// Ensures that the pool's connections work. It probes on every call, because an idle connection may have been
-    /// killed or taken by the writer.
+    /// Ensures that the pooled connections work. The method tests the connections on every call, because an idle
+    /// connection might have been killed or taken for use as the writer connection.
     /// </summary>
     public async Task ReadyToTakeAsync()
     {
@@ -166,11 +169,11 @@ internal sealed class ScriptClient(string name, PeerDatabase database, PostgresP
     private Func<Task> Arrival(Held held)
     {
         long requested = proxy.RequestedBytes;
-        long responded = proxy.CompletedBytes;
+        long responded = proxy.ResponseBytes;
         return held switch
         {
             Held.Requests => () => UntilAsync(() => proxy.RequestedBytes > requested),
-            Held.Responses => () => UntilAsync(() => proxy.CompletedBytes > responded),
+            Held.Responses => () => UntilAsync(() => proxy.ResponseBytes > responded),
             _ => () => Task.CompletedTask,
         };
     }

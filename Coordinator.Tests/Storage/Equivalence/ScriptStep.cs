@@ -8,8 +8,8 @@ namespace Coordinator.Tests.Storage.Equivalence;
 internal sealed record Taking(int Client, PeerKey Key, Acknowledged? From);
 
 /// <summary>
-/// The epoch and write sequence number that were last acknowledged to the client, which a reactivation passes to the
-/// database (safety rule 4).
+/// The epoch and write sequence number that the database last acknowledged to the client. The client sends these values
+/// to the database when it reactivates the peer (safety rule 4).
 /// </summary>
 internal sealed record Acknowledged(long Epoch, long WriteSeq);
 
@@ -60,18 +60,25 @@ internal abstract record ScriptStep
     internal sealed record WritesKilled(Sending Sending) : ScriptStep;
 
     /// <summary>
-    /// A write during which the other client activates the peer, after the statement has started but before it locks
-    /// the peer's row.
+    /// A write that races with an activation. The other client activates the peer after the write statement has started
+    /// but before the statement locks the peer's row.
     /// </summary>
     internal sealed record WritesOvertaken(Sending Sending, Taking Taking) : ScriptStep;
 
-    /// <summary>A write during which the other client activates the peer just before the commit.</summary>
+    /// <summary>
+    /// A write that races with an activation. The other client activates the peer just before the write commits.
+    /// </summary>
     internal sealed record WritesWhileTaken(Sending Sending, Taking Taking) : ScriptStep;
 
-    /// <summary>A write during which the other client writes to the same peer just before the commit.</summary>
+    /// <summary>
+    /// A write that races with another write. The other client writes to the same peer just before the first write
+    /// commits.
+    /// </summary>
     internal sealed record WritesWhileWritten(Sending Sending, Sending Other) : ScriptStep;
 
-    /// <summary>A write that the client abandons just before the commit, after which it reactivates the peer.</summary>
+    /// <summary>
+    /// A write that the client abandons just before the commit. The client then reactivates the peer.
+    /// </summary>
     internal sealed record WritesInDoubt(Sending Sending, Taking Taking) : ScriptStep;
 
     internal sealed record ReadsEpoch(int Client, PeerKey Key) : ScriptStep;
@@ -80,7 +87,8 @@ internal abstract record ScriptStep
 
     /// <summary>Writes a snapshot chunk.</summary>
     /// <param name="PendingIsExecuted">
-    /// Whether a write without a response was executed, or null if the response arrives.
+    /// Null if the client receives a response. Otherwise, the response is lost, and the value specifies whether the
+    /// database executed the write.
     /// </param>
     internal sealed record WritesChunk(
         int Client, PeerKey Key, long Epoch, long Id, string Data, bool? PendingIsExecuted) : ScriptStep;

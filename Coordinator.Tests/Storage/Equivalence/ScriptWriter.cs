@@ -6,8 +6,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Generates the steps of a random storage test script from a seed and from the results that the script's clients have
-/// seen so far. Two storage implementations that return the same results get the same script.
+/// Generates the steps of a random storage test script. The steps depend on a seed and on the results of earlier steps.
+/// Two storage implementations therefore get the same script as long as they return the same results.
 /// </summary>
 internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
 {
@@ -48,7 +48,7 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
             yield return new ScriptStep.Takes(new Taking(0, key, null));
     }
 
-    /// <summary>Updates what each client knows about its peers' rows from the result of a step.</summary>
+    /// <summary>Uses the result of a script step to update each client's view of the peer rows.</summary>
     public void Learn(ScriptStep step, StepResult result)
     {
         switch (step)
@@ -135,7 +135,9 @@ internal sealed class ScriptWriter(Prng random, IReadOnlyList<PeerKey> peers)
         };
     }
 
-    /// <summary>Generates a request with an injected failure or race, whose outcome the script controls.</summary>
+    /// <summary>
+    /// Generates a request with an injected failure or race. The script controls the outcome of the request.
+    /// </summary>
     private ScriptStep? DrawSteered(int x, int client, PeerKey key)
     {
         if (x == 46)

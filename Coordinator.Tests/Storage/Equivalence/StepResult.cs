@@ -25,8 +25,8 @@ internal sealed record StepResult(string Text)
 }
 
 /// <summary>
-/// A storage implementation that test scripts run on, which is either the simulated database or PostgreSQL through the
-/// product's code.
+/// A storage implementation that runs test scripts. It is either the simulated database or PostgreSQL accessed through
+/// the product's storage code.
 /// </summary>
 internal interface IScriptedStorage
 {

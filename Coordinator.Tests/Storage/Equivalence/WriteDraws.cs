@@ -8,8 +8,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Tests.Storage.Equivalence;
 
 /// <summary>
-/// Generates random writes based on what an activation knows about its peer's row. Most are valid, and some violate one
-/// of the conditions that the write statement checks. Only <see cref="Nonsense"/> generates internally inconsistent
+/// Generates random writes based on an activation's view of its peer's row. Most writes are valid, but some violate a
+/// condition that the write statement checks. Only the <see cref="Nonsense"/> method generates internally inconsistent
 /// writes.
 /// </summary>
 internal sealed class WriteDraws(Prng random)
@@ -118,7 +118,8 @@ internal sealed class WriteDraws(Prng random)
     }
 
     /// <summary>
-    /// Returns a pointer to the newest snapshot that this activation has written but not yet switched to.
+    /// Returns a pointer to the newest snapshot that this activation has written, if that snapshot is not yet the
+    /// peer's current snapshot.
     /// </summary>
     private static SnapshotPointer? DrawPointer(SimulatedRow view, long epoch)
     {

@@ -20,7 +20,8 @@ public static class FrameLimits
     public const int FragmentDataBytesMax = FrameBytesMax - 32;
 
     /// <summary>
-    /// The maximum overhead that a frame adds to a request for IDs, the group number and the trace context.
+    /// The maximum number of bytes that a frame adds to a request. These bytes hold IDs, the group number and the trace
+    /// context.
     /// </summary>
     public const int EnvelopeBytesMax = 4096;
 

@@ -14,8 +14,8 @@ namespace Coordinator.Contracts.Framing;
 /// </remarks>
 public sealed class OutgoingFrames
 {
-    // The minimum free space in a message for which another fragment is written. A smaller fragment is not worth its
-    // overhead.
+    // Another fragment is written only if the message has at least this many free bytes. A smaller fragment is not
+    // worth its overhead.
     private const int MinFragmentRoom = 4096;
 
     private readonly Queue<(IMessage Frame, int Bytes)> _small = new();

@@ -8,7 +8,7 @@ namespace Coordinator.Contracts.Framing;
 /// </summary>
 /// <remarks>
 /// Google.Protobuf documents only <see cref="InvalidProtocolBufferException"/>. However, a length close to 2³¹ in a
-/// nested message overflows its limits, and the next read throws <see cref="IndexOutOfRangeException"/> or
+/// nested message causes an overflow in the parser. The next read then throws <see cref="IndexOutOfRangeException"/> or
 /// <see cref="ArgumentException"/> (protocolbuffers/protobuf issue 26856, which affects all versions so far).
 /// </remarks>
 public static class UntrustedMessage

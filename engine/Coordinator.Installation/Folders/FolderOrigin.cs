@@ -4,17 +4,17 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Detects that a data folder is a copy, based on the creation attributes of its lock file. A copy contains the same
-/// cluster, so two silos would issue the same tokens. A folder that was moved or mounted elsewhere does not count as a
-/// copy. A copy of a whole disk is not detected.
+/// Detects that a data folder is a copy, based on the creation attributes of the folder's lock file. A copy contains
+/// the same cluster as the original, so the two silos would issue the same fencing tokens. A folder that was moved or
+/// mounted elsewhere does not count as a copy. A copy of a whole disk is not detected.
 /// </summary>
 internal static class FolderOrigin
 {
     private const string FileName = "folder.origin";
 
     /// <summary>
-    /// Returns a description of the original folder if this folder is a copy. Returns <see langword="null"/> if it is
-    /// not a copy, or if a silo has already run in it since it was copied.
+    /// Returns a description of the original folder if <paramref name="folder"/> is a copy. Returns
+    /// <see langword="null"/> if the folder is not a copy, or if a silo has already run in the copy.
     /// </summary>
     /// <exception cref="StartupException">Another silo is using the original folder.</exception>
     public static string? FindCopied(string folder)

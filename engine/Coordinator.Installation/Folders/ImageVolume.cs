@@ -4,9 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Checks that a container's volume is writable. The volume can belong to root, because the first released container
-/// image ran as root and Docker creates bind mount folders as root. An unprivileged process cannot change the owner, so
-/// the error message explains how to do that.
+/// Checks that a container's volume is writable. The volume can belong to root for two reasons: the first released
+/// container image ran as root, and Docker creates bind mount folders as root. An unprivileged process cannot change
+/// the volume's owner, so the error message shows the user how to change it.
 /// </summary>
 internal static class ImageVolume
 {
@@ -27,7 +27,9 @@ internal static class ImageVolume
             + $"This transfers the volume to the server's user and then runs the server as that user.");
     }
 
-    /// <summary>Returns whether the folder and any lock file from an earlier silo are writable.</summary>
+    /// <summary>
+    /// Returns whether the folder is writable. If an earlier silo left a lock file, that file must also be writable.
+    /// </summary>
     private static bool CanWrite(string folder) =>
         MayAccess(folder, Write | Enter) == 0
         && (!FolderLock.WasTaken(folder) || MayAccess(Path.Combine(folder, FolderLock.LockName), Write) == 0);

@@ -5,8 +5,8 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation;
 
 /// <summary>
-/// Reads and writes the file that records the URL and certificate of a data folder's silo. Local tools use it to query
-/// the silo without knowing its options.
+/// Reads and writes the file in which a silo records its URL and certificate fingerprint. The file is in the silo's
+/// data folder. Local tools read the file so that they can query the silo without knowing the silo's options.
 /// </summary>
 internal static class SiloAddressFile
 {
@@ -20,8 +20,8 @@ internal static class SiloAddressFile
 
     /// <summary>Reads the recorded address. The silo may no longer be running.</summary>
     /// <returns>
-    /// The address and the certificate's SHA-256 fingerprint, or <see langword="null"/> if no silo has served from this
-    /// folder.
+    /// The address and the certificate's SHA-256 fingerprint, or <see langword="null"/> if no silo has served requests
+    /// with this data folder.
     /// </returns>
     public static (Uri Address, string? Fingerprint)? Read(string dataFolder)
     {

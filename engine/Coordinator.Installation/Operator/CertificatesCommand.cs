@@ -7,8 +7,8 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// Creates certificates for evaluation or for a cluster without its own certificate authority (CA). Each folder has one
-/// CA, which signs a new silo certificate on every run.
+/// Creates certificates for evaluation or for a cluster that has no certificate authority (CA). The output folder holds
+/// one CA. Each run of the command uses that CA to sign a new silo certificate.
 /// </summary>
 internal static class CertificatesCommand
 {
@@ -121,8 +121,8 @@ internal static class CertificatesCommand
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
             authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
-        // Keep the certificate's validity period within that of the CA, which may have been created while the clock was
-        // wrong.
+        // The certificate's validity period must lie within the CA's validity period. The CA may have been created
+        // while the clock was wrong.
         if (now - ClockDifference < authority.NotBefore)
             now = (DateTimeOffset)authority.NotBefore + ClockDifference;
         DateTimeOffset end = now + SiloLife < authority.NotAfter ? now + SiloLife : authority.NotAfter;

@@ -3,7 +3,10 @@ using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>A folder with one snapshot file per group that is being written under a temporary name.</summary>
+/// <summary>
+/// A new folder that holds one snapshot file per Raft group. The folder has a temporary name while the files are being
+/// written.
+/// </summary>
 /// <remarks>
 /// Invariant: the folder gets its final name only after all files are complete, verified and durable. An existing
 /// folder is never overwritten.

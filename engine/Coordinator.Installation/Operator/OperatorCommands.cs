@@ -71,7 +71,7 @@ internal static class OperatorCommands
     {
         Argument<string> path = new("path");
         Argument<string[]> names = new("names");
-        // These are arrays because an option may be repeated. The last value wins.
+        // These options are declared as arrays because each can be repeated on the command line. The last value wins.
         Option<string[]> url = new("--url"), group = new("--group"), yes = new("--yes");
         Option<bool> all = new("--all") { Arity = ArgumentArity.Zero };
         RecoverOptions recover = new($"Specify at least one remaining server. Usage:\n\n{OperatorCommands.Commands}");
@@ -83,8 +83,8 @@ internal static class OperatorCommands
             new Command("health") { names },
         };
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
-        // System.CommandLine accepts a repeated option without a value, as in "--data a --data". Reject that, because
-        // it would silently omit a server from a recovery.
+        // System.CommandLine accepts a repeated option that has no value, as in "--data a --data". Reject such a
+        // command line, because the recovery would otherwise silently omit a server.
         bool lacksValue = parsed.CommandResult.Children.OfType<OptionResult>()
             .Any(result => result.Option is Option<string[]> && result.Tokens.Count < result.IdentifierTokenCount);
         // Never show System.CommandLine's error messages, because they quote arguments that may contain a password.

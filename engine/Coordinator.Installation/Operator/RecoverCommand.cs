@@ -8,8 +8,8 @@ namespace Coordinator.Installation.Operator;
 
 /// <summary>Implements the <c>recover plan</c> and <c>recover rebuild</c> commands.</summary>
 /// <remarks>
-/// Invariant: stored data is never modified. A rebuild writes a snapshot file, from which <c>--restore</c> creates a
-/// new cluster.
+/// Invariant: stored data is never modified. A rebuild only writes a snapshot file. The <c>--restore</c> option then
+/// creates a new cluster from that file.
 /// </remarks>
 /// <param name="output">Receives the human-readable report.</param>
 internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? selectedGroup, bool isAll, TextWriter output)
@@ -67,8 +67,8 @@ internal sealed class RecoverCommand(IReadOnlyList<SiloToRecover> silos, int? se
         List<SurvivingDatabase> databases = [];
         foreach (SiloToRecover silo in silos)
             databases.Add(await silo.ReadAsync(stopping));
-        // No separate check is needed for databases of different clusters, because creating the first plan rejects
-        // them.
+        // The databases must all belong to one cluster. Creating the first plan checks this, so no separate check is
+        // needed here.
         int?[] groups = isAll ? [.. Enumerable.Range(0, databases.Max(one => one.Groups)).Select(group => (int?)group)] : [selectedGroup];
         List<RecoveryPlan> plans = [];
         foreach (int? group in groups)

@@ -3,7 +3,10 @@ using Coordinator.Peers.Startup;
 
 namespace Coordinator.Installation.Operator;
 
-/// <summary>The options of "recover plan" and "recover rebuild" that the server and coordctl share.</summary>
+/// <summary>
+/// The command-line options of <c>recover plan</c> and <c>recover rebuild</c>. The server and coordctl both use these
+/// options.
+/// </summary>
 /// <param name="noSilosMessage">The error message for a command line that names no server.</param>
 internal sealed class RecoverOptions(string noSilosMessage)
 {

@@ -4,8 +4,8 @@ using Coordinator.Raft;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// Formats a recovery plan for operators. The report lists the remaining peers and the entries that are committed,
-/// possibly committed or unknown.
+/// Formats a recovery plan for operators. The report lists the surviving peers and shows which log entries are
+/// committed, possibly committed or unknown.
 /// </summary>
 internal static class RecoveryReport
 {

@@ -9,9 +9,9 @@ using Npgsql;
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// A stopped silo whose database is read for recovery. It is specified by its configuration file, data folder or
-/// connection string. If the silo uses a private PostgreSQL, that server is started while the data folder is locked, so
-/// that no silo uses it at the same time.
+/// A stopped silo whose database is read for recovery. The user identifies the silo by its configuration file, data
+/// folder or connection string. If the silo uses a private PostgreSQL server, the recovery locks the data folder and
+/// then starts that server. The lock keeps other silos from using the server at the same time.
 /// </summary>
 internal sealed record SiloToRecover(string Option, string Value)
 {
@@ -55,8 +55,8 @@ internal sealed record SiloToRecover(string Option, string Value)
 
     private static async Task<SurvivingDatabase> ReadPrivateAsync(StorageOptions options, CancellationToken stopping)
     {
-        // Check that the PostgreSQL data exists before starting the private PostgreSQL, which would otherwise create an
-        // empty cluster in its place.
+        // Check that the PostgreSQL data exists. If the data is missing, starting the private PostgreSQL server would
+        // create an empty cluster.
         if (!File.Exists(Path.Combine(options.DataFolder, ServerPassword.FileName)) || !PostgresFolder.HasClusterFor(options.DataFolder))
             throw new RecoveryException($"{options.DataFolder} is not a data folder with a private PostgreSQL, or its PostgreSQL data is lost.");
         using DataFolder folder = DataFolder.Open(options.DataFolder);

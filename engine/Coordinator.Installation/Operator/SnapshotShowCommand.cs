@@ -23,7 +23,9 @@ internal static class SnapshotShowCommand
             await WriteLineAsync(output, one, RestoreOptions.OpenFile(one));
     }
 
-    /// <summary>Prints a one-line summary of one of several files.</summary>
+    /// <summary>
+    /// Prints a one-line summary of a snapshot file. This short format is used when several files are listed.
+    /// </summary>
     public static Task WriteLineAsync(TextWriter output, string path, SnapshotFile file) => output.WriteLineAsync(
         $"{path}: valid, group {file.Header.Group} of cluster {file.Header.ClusterId}, revision {file.Header.Revision}, "
         + $"{StateContents.Of(file.State).Keys} keys, sha256 {Convert.ToHexStringLower(file.Sha256.Span)}");

@@ -1,7 +1,8 @@
 namespace Coordinator.Installation.Operator;
 
 /// <summary>
-/// Reads from standard input with cancellation. The read itself cannot be canceled, so it is abandoned instead.
+/// Reads from standard input and supports cancellation. A console read cannot be interrupted, so cancellation only
+/// stops waiting for the read.
 /// </summary>
 internal static class StandardInput
 {

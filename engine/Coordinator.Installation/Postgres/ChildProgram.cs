@@ -4,9 +4,9 @@ using System.Text;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Runs a child process to completion and captures its output. It waits for the process to exit, not for the output
-/// pipes to close, because a grandchild process can keep the pipes open. For example, the PostgreSQL server that
-/// <c>pg_ctl</c> starts does so on Windows.
+/// Runs a child process to completion and captures its output. This class waits for the process to exit, not for the
+/// output pipes to close, because a grandchild process can keep the pipes open. For example, on Windows, a PostgreSQL
+/// server started by <c>pg_ctl</c> keeps the pipes open.
 /// </summary>
 internal static class ChildProgram
 {
@@ -17,7 +17,7 @@ internal static class ChildProgram
 
     /// <summary>Runs the process.</summary>
     /// <param name="leavesServer">
-    /// Whether a successful run leaves another process running, in which case the output is not awaited.
+    /// Whether a successful run leaves another process running. If so, this method does not wait for the output to end.
     /// </param>
     public static async Task<ProgramResult> RunAsync(
         ProcessStartInfo start, CancellationToken cancellationToken, bool leavesServer = false)
@@ -46,8 +46,8 @@ internal static class ChildProgram
     }
 
     /// <summary>
-    /// Collects the text from a child process's output pipe. It reads on a dedicated thread, because the read can block
-    /// for as long as PostgreSQL runs.
+    /// Collects the text from a child process's output pipe. This class reads on a dedicated thread, because a read can
+    /// block for as long as PostgreSQL runs.
     /// </summary>
     private sealed class Output
     {

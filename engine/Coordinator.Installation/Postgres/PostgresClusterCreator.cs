@@ -19,8 +19,8 @@ internal static class PostgresClusterCreator
         string passwordPath = Path.Combine(home.Folder, passwordName);
         try
         {
-            // The password file is made readable by all users so that the PostgreSQL user can read it. This is safe,
-            // because only that user can enter the parent folder.
+            // Make the password file readable by all users, so that the PostgreSQL user can read it. This is safe,
+            // because only the PostgreSQL user can enter the parent folder.
             await using (FileStream file = new(passwordPath, FileMode.CreateNew, FileAccess.Write))
             {
                 await file.WriteAsync(Encoding.ASCII.GetBytes(password + "\n"), cancellationToken);

@@ -7,9 +7,9 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The folder that the PostgreSQL user owns, which contains the PostgreSQL cluster and its logs. It is normally
-/// <c>data/postgres</c>. If that user cannot traverse the parent folders, it is under <c>/var/lib/coordinator</c>, and
-/// a location file in the data folder points to it.
+/// The folder that contains the PostgreSQL cluster and its logs. The PostgreSQL user owns this folder. The normal
+/// location is <c>data/postgres</c>. If the PostgreSQL user cannot traverse the parent folders, the folder is created
+/// under <c>/var/lib/coordinator</c> instead. A file in the data folder then records the location.
 /// </summary>
 internal sealed class PostgresFolder
 {
@@ -29,8 +29,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// The parent folder, which the silo's user owns. It is either the data folder or, if PostgreSQL cannot access
-    /// that, a folder under <c>/var/lib/coordinator</c>.
+    /// The parent folder, which the silo's user owns. The parent is normally the data folder. If PostgreSQL cannot
+    /// access the data folder, the parent is a folder under <c>/var/lib/coordinator</c>.
     /// </summary>
     public string Parent { get; }
 
@@ -59,8 +59,8 @@ internal sealed class PostgresFolder
         : null;
 
     /// <summary>
-    /// Returns whether the data folder has a PostgreSQL cluster, either inside it or at the recorded location. Creates
-    /// nothing.
+    /// Returns whether a PostgreSQL cluster exists for the data folder, either inside the data folder or at the
+    /// recorded external location. This method creates no files or folders.
     /// </summary>
     public static bool HasClusterFor(string dataFolder)
     {
@@ -113,8 +113,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Records which data folder owns a PostgreSQL cluster that is stored outside the data folder. A data folder that
-    /// was moved or copied takes over the cluster, but only while no other silo uses the cluster.
+    /// Records <paramref name="dataFolder"/> as the owner of a PostgreSQL cluster that is stored outside the data
+    /// folder. A moved or copied data folder becomes the new owner, but only if no other silo is using the cluster.
     /// </summary>
     /// <exception cref="StartupException">Silos of another data folder are using the cluster.</exception>
     public void ClaimFor(string dataFolder, bool isUnused)
@@ -161,7 +161,8 @@ internal sealed class PostgresFolder
             }
             catch (IOException)
             {
-                // An orphaned initdb is still writing there. The next start deletes the files.
+                // An orphaned initdb process is still writing to the temporary folder. The next start deletes the
+                // files.
             }
         }
     }
@@ -186,8 +187,8 @@ internal sealed class PostgresFolder
     }
 
     /// <summary>
-    /// Reads the file that records where the PostgreSQL cluster is stored. If a power failure emptied the file, returns
-    /// the default location, which is correct unless a folder was moved.
+    /// Reads the file that records where the PostgreSQL cluster is stored. If a power failure emptied the file, this
+    /// method returns the default location. The default is correct unless a folder was moved.
     /// </summary>
     private static string ReadNote(string note, string dataFolder) => DurableFile.Read(note)?.Trim() ?? Elsewhere(dataFolder);
 
@@ -209,13 +210,13 @@ internal sealed class PostgresFolder
         await user.MakeFolderAsync(home.Folder, cancellationToken);
         DurableFile.Write(Path.Combine(parent, OwnerName), dataFolder + "\n");
 
-        // Write the location file last, because later starts expect the folder to exist once the file does.
+        // Write the location file last. If the file exists, later starts assume that the PostgreSQL folder also exists.
         DurableFile.Write(note, parent + "\n");
         return home;
     }
 
-    // Renames a PostgreSQL folder that remains from a data folder that was deleted and recreated at the same path. The
-    // old cluster is kept in case it is still needed.
+    // Renames a leftover PostgreSQL folder. Such a folder remains when a data folder is deleted and then recreated at
+    // the same path. The old PostgreSQL cluster is kept in case it is still needed.
     private static void SetAside(string parent, ILogger logger)
     {
         // Take the folder lock too, because older versions of Coordinator hold it while they use the PostgreSQL

@@ -4,9 +4,9 @@ using Coordinator.Peers;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// A running postmaster, which is the main PostgreSQL process. The process was verified to belong to the expected
-/// cluster folder, because the process ID in the pid file can have been reused. <see cref="IsAlive"/> also detects a
-/// reused process ID.
+/// A running postmaster, which is the main PostgreSQL process. The operating system can reuse the process ID in the pid
+/// file. An instance is therefore created only for a process that is verified to belong to the expected cluster folder.
+/// <see cref="IsAlive"/> also detects a reused process ID.
 /// </summary>
 internal sealed class Postmaster : IDisposable
 {
@@ -50,7 +50,7 @@ internal sealed class Postmaster : IDisposable
     }
 
     /// <summary>
-    /// Determines what kind of process now has the ID that is recorded in the cluster's pid file. Call this method when
+    /// Determines which kind of process is now using the process ID from the cluster's pid file. Call this method when
     /// <see cref="Find"/> finds no postmaster.
     /// </summary>
     public static PidHolder HolderOf(PostmasterFile file, string clusterFolder)
@@ -97,9 +97,9 @@ internal sealed class Postmaster : IDisposable
 
     /// <summary>
     /// Returns whether the process in the pid file runs in this cluster folder, or <see langword="null"/> if that
-    /// cannot be determined. The check is needed because a copied folder has the same pid file as the original. Without
-    /// <c>CAP_SYS_PTRACE</c>, which containers lack, root can read only the name and command line of another user's
-    /// process.
+    /// cannot be determined. The check is needed because a copied folder has the same pid file as the original.
+    /// Containers lack <c>CAP_SYS_PTRACE</c>. Without that capability, even root can read only the name and command
+    /// line of another user's process.
     /// </summary>
     private static bool? WorksIn(string clusterFolder, PostmasterFile file)
     {
@@ -126,7 +126,7 @@ internal sealed class Postmaster : IDisposable
     /// <summary>
     /// Returns whether a command line belongs to the postmaster that wrote the pid file, or <see langword="null"/> if
     /// that cannot be determined. The postmaster's command line contains its unique socket folder, unless an operator
-    /// started it manually. A backend's command line never does.
+    /// started the postmaster manually. A backend's command line never contains the socket folder.
     /// </summary>
     internal static bool? IsNamedIn(string commandLine, PostmasterFile file)
     {

@@ -5,7 +5,7 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// The contents of <c>postmaster.pid</c>. PostgreSQL writes the file line by line during startup and deletes it at the
-/// end of shutdown. The file can be stale, which <see cref="Postmaster"/> detects.
+/// end of shutdown. The file can be stale. The <see cref="Postmaster"/> class detects stale files.
 /// </summary>
 internal sealed record PostmasterFile(
     int Pid, string DataFolder, DateTimeOffset StartedAt, int Port, string SocketFolder, string Status)
@@ -34,9 +34,9 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Returns whether <c>postmaster.pid</c> exists but is blank. PostgreSQL fills the file right after creating it, so
-    /// a blank file is the result of a kill or power failure in between. PostgreSQL does not start while a blank file
-    /// exists.
+    /// Returns whether <c>postmaster.pid</c> exists but is blank. PostgreSQL creates the file and then fills it
+    /// immediately. The file stays blank if a kill or power failure occurs between those two steps. PostgreSQL does not
+    /// start while a blank file exists.
     /// </summary>
     public static bool IsBlank(string clusterFolder)
     {
@@ -66,20 +66,21 @@ internal sealed record PostmasterFile(
     }
 
     /// <summary>
-    /// Replaces a reused process ID in a stale pid file with an impossible one, so that the file does not prevent
-    /// PostgreSQL from starting.
+    /// Replaces the process ID in a stale pid file with an ID that no process can have. Otherwise, a reused process ID
+    /// would prevent PostgreSQL from starting.
     /// </summary>
     /// <remarks>
-    /// The other lines are kept. PostgreSQL uses them to detect old backends that still hold the shared memory, and
-    /// does not start if there are any. Without that check, two PostgreSQL servers could write the same data.
+    /// The other lines of the file are kept. PostgreSQL uses those lines to detect old backends that still hold the
+    /// shared memory, and does not start while such backends exist. Without that check, two PostgreSQL servers could
+    /// write the same data.
     /// </remarks>
     public static void ReplaceStalePid(string clusterFolder)
     {
         string path = Path.Combine(clusterFolder, Name);
         if (new FileInfo(path).LinkTarget is not null)
         {
-            // Skip a symbolic link. PostgreSQL never creates one here, and following it as root could overwrite any
-            // file.
+            // Skip the pid file if it is a symbolic link. PostgreSQL never creates a link here, and writing through a
+            // link as root could overwrite any file.
             return;
         }
 

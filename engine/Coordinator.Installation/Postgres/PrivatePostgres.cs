@@ -5,9 +5,9 @@ using Npgsql;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Manages the private PostgreSQL of one data folder, which several silos on this machine can share. While any silo
-/// uses it, PostgreSQL runs at a fixed address, and the first silo that notices a crash restarts it. The last silo to
-/// exit stops it.
+/// Manages the private PostgreSQL server of one data folder. Several silos on this machine can share the server. The
+/// server keeps the same address for as long as any silo uses it. If the server crashes, the first silo that notices
+/// restarts the server. The last silo to exit stops the server.
 /// </summary>
 internal sealed class PrivatePostgres : IDisposable
 {
@@ -61,8 +61,8 @@ internal sealed class PrivatePostgres : IDisposable
         PostgresPrograms programs =
             await ProgramSearch.OfThisMachine(_options.BinFolder).FindAsync(home.DataMajor, cancellationToken);
 
-        // Register this silo as a user of PostgreSQL. Another silo that exits now leaves PostgreSQL running, so create
-        // the launcher right away to be able to stop it.
+        // Register this silo as a user of PostgreSQL. From now on, other silos leave PostgreSQL running when they exit.
+        // Create the launcher immediately, because this silo may have to stop PostgreSQL.
         _use = await SharedServerLock.BeginAsync(home.Parent, cancellationToken);
         _launcher = new ServerLauncher(home, programs, user, _options, _logger);
         home.ClaimFor(_dataFolder, _use.IsOnly);
@@ -94,8 +94,8 @@ internal sealed class PrivatePostgres : IDisposable
     }
 
     /// <summary>
-    /// Ends this silo's use of PostgreSQL, and stops PostgreSQL if no other silo uses it. It is safe to call after a
-    /// failed or canceled start, or without any start.
+    /// Ends this silo's use of PostgreSQL, and stops PostgreSQL if no other silo uses it. You can safely call this
+    /// method after a failed or canceled start, or before any start.
     /// </summary>
     public async Task StopAsync()
     {
@@ -149,8 +149,8 @@ internal sealed class PrivatePostgres : IDisposable
         _use.Dispose();
     }
 
-    // Takes a file lock, so that only one of the silos that share PostgreSQL creates, starts or attaches to it at a
-    // time.
+    // Takes a file lock that the silos sharing PostgreSQL have in common. The lock ensures that only one silo at a time
+    // creates, starts or attaches to PostgreSQL.
     private async Task<IDisposable> TakeTurnAsync(CancellationToken cancellationToken)
     {
         try

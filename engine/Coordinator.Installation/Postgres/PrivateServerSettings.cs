@@ -1,15 +1,15 @@
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The settings that the private PostgreSQL is started with. They are passed on the command line, so that a manually
-/// edited configuration file cannot disable the settings that durability depends on (safety rule 7). Values must not
-/// need quoting, because <c>pg_ctl</c> passes them through a shell.
+/// The startup settings of the private PostgreSQL server. The settings are passed on the command line, so that a
+/// manually edited configuration file cannot disable durability (safety rule 7). Values must not need quoting, because
+/// <c>pg_ctl</c> passes them through a shell.
 /// </summary>
 internal static class PrivateServerSettings
 {
     /// <summary>
-    /// The connection limit, which allows 25 silos with 20 connections each. The unused slots cost 15 MB in total and
-    /// no startup time.
+    /// The connection limit, which allows 25 silos with 20 connections each. Unused connection slots take 15 MB of
+    /// memory in total and do not slow down startup.
     /// </summary>
     public const int MaxConnections = 500;
 
@@ -18,13 +18,13 @@ internal static class PrivateServerSettings
         // Safety rule 7: an acknowledged write must survive a power failure.
         "fsync=on", "synchronous_commit=on", "full_page_writes=on",
 
-        // These settings are tuned for a few writers and one frequently updated row per peer, whose dead row versions
-        // must be vacuumed quickly.
+        // These settings are tuned for a few writers and for one frequently updated row per peer. The dead versions of
+        // those rows must be vacuumed quickly.
         $"max_connections={MaxConnections}", "shared_buffers=64MB", "jit=off", "max_parallel_workers_per_gather=0",
         "min_wal_size=64MB", "max_wal_size=512MB", "autovacuum=on", "autovacuum_naptime=5s",
 
-        // The vacuum cost limit is ten times the default, so that a deleted Raft snapshot of hundreds of megabytes is
-        // vacuumed before the next ones are written.
+        // The vacuum cost limit is ten times the default. A deleted Raft snapshot can occupy hundreds of megabytes, and
+        // that space must be reclaimed before more snapshots are written.
         "autovacuum_vacuum_cost_limit=2000",
 
         // No query plan needs detailed statistics, and gathering them for a busy log table costs a fifth of
@@ -38,8 +38,8 @@ internal static class PrivateServerSettings
     ];
 
     /// <summary>
-    /// Builds the command line options for PostgreSQL. It listens only on a Unix domain socket, or on the loopback
-    /// address where such sockets are not available.
+    /// Builds the command line options for PostgreSQL. PostgreSQL listens only on a Unix domain socket. On systems
+    /// without such sockets, PostgreSQL listens on the loopback address.
     /// </summary>
     public static string CommandLine(ServerAddress address) => string.Join(
         ' ',

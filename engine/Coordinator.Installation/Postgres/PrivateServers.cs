@@ -4,8 +4,8 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The private PostgreSQL servers that a silo uses, which are the main server and optionally one per peer. They are
-/// started and stopped together, and a failure of one does not prevent the others from starting or stopping.
+/// The private PostgreSQL servers of a silo: the main server and, optionally, one server per peer. The servers are
+/// started and stopped together. If one server fails, the other servers still start or stop.
 /// </summary>
 internal sealed class PrivateServers(string folder, PostgresOptions options, ILogger logger, TimeProvider time) : IDisposable
 {

@@ -7,8 +7,8 @@ namespace Coordinator.Installation.Postgres;
 
 /// <summary>
 /// Finds the PostgreSQL binaries on this machine. If <c>Coordinator:Postgres:BinFolder</c> is set, only that folder is
-/// used. Otherwise, it searches <c>PATH</c> and then the standard installation folders, newest version first. An
-/// existing data folder requires the major version that created it.
+/// used. Otherwise, this class searches <c>PATH</c> and then the standard installation folders, newest version first.
+/// An existing data folder requires the PostgreSQL major version that created its data.
 /// </summary>
 internal sealed partial class ProgramSearch(string? binFolder, string? pathVariable, IReadOnlyList<string> usualFolders)
 {

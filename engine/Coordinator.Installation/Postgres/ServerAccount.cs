@@ -4,9 +4,9 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The operating system user that the PostgreSQL binaries run as. It is normally the silo's own user. If the silo runs
-/// as root, it is a different user, because PostgreSQL cannot run as root. The switch uses <c>setpriv</c>, which calls
-/// exec and therefore preserves the process ID.
+/// The operating system user that runs the PostgreSQL binaries. This is normally the silo's own user. If the silo runs
+/// as root, a different user is needed, because PostgreSQL cannot run as root. This class switches users with
+/// <c>setpriv</c>, which calls exec and therefore preserves the process ID.
 /// </summary>
 internal sealed class ServerAccount
 {
@@ -100,7 +100,7 @@ internal sealed class ServerAccount
         }
     }
 
-    /// <summary>Returns whether this user can reach the folder through its parents and write to it.</summary>
+    /// <summary>Returns whether this user can traverse all parent folders and write to the folder.</summary>
     public async Task<bool> CanUseAsync(string folder, CancellationToken cancellationToken)
     {
         if (OperatingSystem.IsWindows())
@@ -112,7 +112,9 @@ internal sealed class ServerAccount
         return (await ChildProgram.RunAsync(start, cancellationToken)).ExitCode == 0;
     }
 
-    /// <summary>Returns whether the path is a folder that this user owns and is not a link. Unix only.</summary>
+    /// <summary>
+    /// Returns whether the path is a real folder, not a symbolic link, and this user owns the folder. Unix only.
+    /// </summary>
     public async Task<bool> OwnsAsync(string folder, CancellationToken cancellationToken)
     {
         ProcessStartInfo start = Command("test", ["-d", folder, "-a", "-O", folder, "-a", "!", "-L", folder], "/");

@@ -6,9 +6,9 @@ using Npgsql;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The address of the private PostgreSQL. On Unix, it is a socket in a folder that only the PostgreSQL user and root
-/// can enter. On Windows, it is a loopback port. Both require the password (scram-sha-256).
-/// <see cref="ServerAddressFile"/> keeps the address stable.
+/// The address of the private PostgreSQL server. On Unix, the address is a socket in a folder that only the PostgreSQL
+/// user and root can enter. On Windows, the address is a loopback port. Connections require the password
+/// (scram-sha-256) on both systems. <see cref="ServerAddressFile"/> keeps the address the same across restarts.
 /// </summary>
 /// <param name="Host">The socket's folder, or 127.0.0.1.</param>
 internal sealed record ServerAddress(string Host, int Port)
@@ -38,8 +38,8 @@ internal sealed record ServerAddress(string Host, int Port)
     public bool IsReachable => !IsSocket || File.Exists(SocketPath);
 
     /// <summary>
-    /// Returns whether the socket is visible to the given Linux process but not to this one, because they have separate
-    /// <c>/tmp</c> folders.
+    /// Returns whether the given Linux process can see the socket while the current process cannot. This happens when
+    /// the two processes have separate <c>/tmp</c> folders.
     /// </summary>
     public bool IsHiddenBy(int process) => !IsReachable && File.Exists($"/proc/{process}/root{SocketPath}");
 
@@ -95,8 +95,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }.ConnectionString;
 
     /// <summary>
-    /// Prepares the address and returns whether PostgreSQL can be started on it. A missing socket folder is recreated.
-    /// A folder that another user has created in its place is not trusted.
+    /// Prepares the address and returns whether PostgreSQL can listen on it. A missing socket folder is recreated. If
+    /// another user has created a folder with the same name, the method returns <see langword="false"/>.
     /// </summary>
     public async Task<bool> PrepareAsync(ServerAccount user, CancellationToken cancellationToken)
     {
@@ -108,8 +108,8 @@ internal sealed record ServerAddress(string Host, int Port)
         string parent = Path.GetDirectoryName(Host)!;
         if (!Directory.Exists(Host) && Directory.Exists(parent))
         {
-            // Create the folder under a random name and then rename it. Another user could create a folder with the
-            // known final name at the same time.
+            // Create the folder under a random name and then rename it. The final name is predictable, so another user
+            // could create a folder with that name at the same time.
             string fresh = NewFolderName(parent);
             if (!await TryMakeFolderAsync(fresh, user, cancellationToken))
             {
@@ -130,8 +130,9 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Returns whether any process is listening on this socket. If this data folder's PostgreSQL is not running, the
-    /// listener belongs to another PostgreSQL cluster, such as the one that this folder was copied from.
+    /// Returns whether any process is listening on this socket. If this data folder's PostgreSQL server is not running,
+    /// a listener must belong to another PostgreSQL cluster. For example, this data folder may be a copy, and the
+    /// original may still be running.
     /// </summary>
     public async Task<bool> HasListenerAsync(CancellationToken cancellationToken)
     {
@@ -153,9 +154,9 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Deletes the socket and lock file that a killed PostgreSQL server left behind. PostgreSQL does not start while
-    /// the process ID in the lock file is in use, even by a thread of the silo. Call this method only when PostgreSQL
-    /// is not running.
+    /// Deletes the socket and lock file that a killed PostgreSQL server left behind. The lock file would prevent
+    /// PostgreSQL from starting if its process ID has been reused, even as the ID of a silo thread. Call this method
+    /// only when PostgreSQL is not running.
     /// </summary>
     public void RemoveLeftOvers()
     {
@@ -167,7 +168,7 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Creates the exception for when <see cref="PrepareAsync"/> fails while other silos depend on this address.
+    /// Creates the exception to throw if <see cref="PrepareAsync"/> fails while other silos depend on this address.
     /// </summary>
     public StartupException Taken() => new(
         ExitCode.NoPostgres,
@@ -192,8 +193,8 @@ internal sealed record ServerAddress(string Host, int Port)
     }
 
     /// <summary>
-    /// Deletes the socket's folder after PostgreSQL has stopped. The command runs as the PostgreSQL user, so it cannot
-    /// delete anything that another user has put there.
+    /// Deletes the socket's folder after PostgreSQL has stopped. The delete command runs as the PostgreSQL user, so it
+    /// cannot delete files that another user has put in the folder.
     /// </summary>
     public async Task ReleaseAsync(ServerAccount user)
     {
@@ -216,7 +217,7 @@ internal sealed record ServerAddress(string Host, int Port)
         }
     }
 
-    // The name is random, so no other user can have created it in advance.
+    // The folder name is random, so another user cannot create the folder in advance.
     private static string NewFolderName(string parent) =>
         Path.Combine(parent, SocketFolderPrefix + Path.GetRandomFileName());
 

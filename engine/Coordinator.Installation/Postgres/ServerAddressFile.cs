@@ -6,25 +6,31 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Stores the address of the private PostgreSQL in a file in the data folder. The address stays the same across
+/// Stores the address of the private PostgreSQL server in a file in the data folder. The address stays the same across
 /// restarts for as long as any silo uses PostgreSQL.
 /// </summary>
 /// <remarks>
-/// The file has one line each for the host, the port, the data folder, and the machine or container in which PostgreSQL
-/// was started (<see cref="LinuxProcess.Space"/>). Earlier versions read only the leading lines that they know.
+/// The file has four lines. They hold the host, the port, the data folder, and the machine or container in which
+/// PostgreSQL was started (<see cref="LinuxProcess.Space"/>). Earlier versions of Coordinator read only the first lines
+/// and ignore the lines that were added later.
 /// </remarks>
 internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
 {
     private const string FileName = "postgres.address";
     private readonly string _path = Path.Combine(dataFolder, FileName);
 
-    /// <summary>Returns the recorded address of the private PostgreSQL, or chooses and records a new one.</summary>
+    /// <summary>
+    /// Returns the recorded address of the private PostgreSQL server, or chooses and records a new address.
+    /// </summary>
     /// <param name="clusterFolder">
-    /// The PostgreSQL cluster folder. If no address is recorded, the one in its <c>postmaster.pid</c> is used.
+    /// The PostgreSQL cluster folder. If no address is recorded, the address from this folder's <c>postmaster.pid</c>
+    /// is used.
     /// </param>
-    /// <param name="mayChange">Whether the address can safely change because no other silo uses PostgreSQL.</param>
+    /// <param name="mayChange">
+    /// Whether the address is allowed to change. A change is safe only if no other silo uses PostgreSQL.
+    /// </param>
     /// <exception cref="StartupException">
-    /// The address is unusable but must not change, or PostgreSQL runs where this process cannot reach it.
+    /// The address is unusable but must not change, or PostgreSQL is running but is unreachable from this process.
     /// </exception>
     public async Task<ServerAddress> ChooseAsync(
         string clusterFolder, bool mayChange, CancellationToken cancellationToken)
@@ -69,8 +75,9 @@ internal sealed class ServerAddressFile(string dataFolder, ServerAccount user)
     }
 
     /// <summary>
-    /// Parses the recorded address. Returns <see langword="null"/> if there is none, the file was emptied by a power
-    /// failure, or the address belongs to the folder that this one was copied from.
+    /// Parses the recorded address. Returns <see langword="null"/> if no address is recorded or a power failure emptied
+    /// the file. Also returns <see langword="null"/> if this data folder is a copy and the address belongs to the
+    /// original.
     /// </summary>
     private ServerAddress? Read(string[] lines, bool mayChange) =>
         lines.Length >= 2 && int.TryParse(lines[1], CultureInfo.InvariantCulture, out int port)

@@ -4,9 +4,10 @@ using Coordinator.Peers.Startup;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// Starts and stops the server of one PostgreSQL cluster, or attaches to it if it is already running. It uses
-/// <c>pg_ctl</c>, which starts the server in its own session so that Ctrl-C does not reach it, and which drops
-/// administrator rights on Windows. Silos that share the server launch it one at a time and use the same address.
+/// Starts and stops the server of one PostgreSQL cluster, or attaches to a server that is already running. This class
+/// uses <c>pg_ctl</c>, which starts the server in a separate process session so that Ctrl-C does not reach the server.
+/// On Windows, <c>pg_ctl</c> also drops administrator rights. Silos that share the server take turns calling the
+/// launcher and use the same address.
 /// </summary>
 internal sealed class ServerLauncher(
     PostgresFolder home, PostgresPrograms programs, ServerAccount user, PostgresOptions options, ILogger logger)
@@ -26,9 +27,9 @@ internal sealed class ServerLauncher(
     private volatile bool _isStarting;
 
     /// <summary>
-    /// Starts PostgreSQL or attaches to the running instance, and returns its main process once it is ready and
-    /// reachable at <paramref name="address"/>. After a cancellation or failure, PostgreSQL may still be running, so
-    /// call <see cref="StopAsync"/>.
+    /// Starts PostgreSQL or attaches to the running instance. Returns the main PostgreSQL process when PostgreSQL is
+    /// ready and reachable at <paramref name="address"/>. After a cancellation or failure, PostgreSQL may still be
+    /// running, so call <see cref="StopAsync"/>.
     /// </summary>
     public async Task<Postmaster> LaunchAsync(ServerAddress address, CancellationToken cancellationToken)
     {
@@ -163,8 +164,8 @@ internal sealed class ServerLauncher(
 
         if (await address.HasListenerAsync(cancellationToken))
         {
-            // The listener may be a leftover process of the previous PostgreSQL server that is about to exit, so report
-            // a transient failure.
+            // The listening process may be left over from the previous PostgreSQL server and may exit soon. Report a
+            // transient failure.
             return address.Taken().Message;
         }
 
@@ -179,8 +180,8 @@ internal sealed class ServerLauncher(
         _isStarting = true;
         try
         {
-            // Do not cancel pg_ctl. A PostgreSQL process that it has just started has no pid file yet and could not be
-            // found and stopped.
+            // Do not cancel pg_ctl, because it may have just started a PostgreSQL process. That process has no pid file
+            // yet, so the silo could not find and stop it.
             Task<ProgramResult> start = StartServerAsync(
                 [
                     "start", "-D", PostgresFolder.ClusterName, "-w", "-t", $"{options.StartTimeout.TotalSeconds:0}", "-s",
@@ -223,8 +224,9 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// Deletes the pid file if it stays blank for longer than a starting PostgreSQL server needs to fill it. This is
-    /// safe even if that server is still alive, because its shared memory prevents a second server from starting.
+    /// Deletes the pid file if it is still blank after a timeout. A starting PostgreSQL server normally fills the file
+    /// well within that time. Deleting the file is safe even if that server is still alive, because the server's shared
+    /// memory prevents a second server from starting.
     /// </summary>
     private async Task<string> RemoveBlankPidFileAsync(CancellationToken cancellationToken)
     {
@@ -317,9 +319,9 @@ internal sealed class ServerLauncher(
     }
 
     /// <summary>
-    /// Runs <c>pg_ctl start</c> in its own session, so that a signal to the silo's process group does not kill
-    /// <c>pg_ctl</c>. Otherwise, the PostgreSQL process that it forked would be orphaned and could not be found until
-    /// it had written its pid file.
+    /// Runs <c>pg_ctl start</c> in a separate process session, so that a signal to the silo's process group does not
+    /// kill <c>pg_ctl</c>. Killing <c>pg_ctl</c> would orphan the new PostgreSQL process. The silo cannot find that
+    /// process until the process has written its pid file.
     /// </summary>
     private Task<ProgramResult> StartServerAsync(string[] arguments)
     {

@@ -5,8 +5,9 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// The random password of the private PostgreSQL's only role, stored in a file that only the silo's user can read. The
-/// file is written before the cluster is created, so a cluster never exists without it.
+/// The random password of the only database role in the silo's private PostgreSQL server. The password is stored in a
+/// file that only the silo's operating system user can read. The file is written before the PostgreSQL cluster is
+/// created, so the cluster never exists without a password file.
 /// </summary>
 internal static class ServerPassword
 {

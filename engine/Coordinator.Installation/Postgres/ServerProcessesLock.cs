@@ -6,13 +6,13 @@ using Coordinator.Peers.Storage;
 namespace Coordinator.Installation.Postgres;
 
 /// <summary>
-/// A file lock that all processes of a PostgreSQL server inherit from their launcher. The kernel releases it when the
-/// last of them exits.
+/// A file lock that all processes of a PostgreSQL server inherit from their launcher. The kernel releases the lock when
+/// the last of those processes exits.
 /// </summary>
 /// <remarks>
-/// Invariant: no second server starts while a process in another container may still write the cluster's files.
-/// PostgreSQL's own check cannot ensure this, because it relies on process IDs and shared memory, which are private to
-/// each container.
+/// Invariant: a second PostgreSQL server never starts while a process in another container may still write to the same
+/// data files. PostgreSQL's own check cannot ensure this. That check relies on process IDs and shared memory, which are
+/// private to each container.
 /// </remarks>
 internal sealed class ServerProcessesLock(string folder)
 {

@@ -8,8 +8,8 @@ namespace Coordinator.Installation.Postgres;
 /// so it ends if the silo dies.
 /// </summary>
 /// <remarks>
-/// Invariant: the last silo to unregister learns that it was the last. No other silo can register until that silo
-/// disposes this object, which gives it time to stop PostgreSQL.
+/// Invariant: the last silo to unregister is notified that no other users remain. No other silo can register until the
+/// last silo disposes this object. The last silo can therefore stop PostgreSQL safely.
 /// </remarks>
 internal sealed class SharedServerLock : IDisposable
 {
@@ -76,9 +76,9 @@ internal sealed class SharedServerLock : IDisposable
         {
             if (!IsOnly && _lock is not null)
             {
-                // Release the shared lock and then try to take the exclusive lock. If several silos exit at once, the
-                // last to release either gets the exclusive lock or finds that another silo has taken it and is
-                // stopping PostgreSQL.
+                // Release the shared lock and then try to take the exclusive lock. If several silos exit at once, at
+                // least one of them gets the exclusive lock and stops PostgreSQL. The last silo to release its shared
+                // lock can fail only if another silo already holds the exclusive lock.
                 _lock.Dispose();
                 _lock = FileLock.TryTake(_path);
                 IsOnly = _lock is not null;

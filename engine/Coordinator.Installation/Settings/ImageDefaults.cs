@@ -6,12 +6,12 @@ namespace Coordinator.Installation;
 
 /// <summary>
 /// The default settings of the container image. On a new volume, the silo enables security automatically. A volume that
-/// an earlier image initialized keeps its previous defaults, without TLS. With an external PostgreSQL, the defaults for
-/// running outside a container apply.
+/// was initialized by an older image keeps the older defaults, without TLS. If the silo uses an external PostgreSQL
+/// server, it has the same defaults as outside a container.
 /// </summary>
 /// <remarks>
-/// Invariant: omitting a setting never makes a secured volume insecure, because a file in the volume records how it was
-/// initialized.
+/// Invariant: omitting a setting never makes a secured volume insecure, because a file in the volume records how the
+/// volume was initialized.
 /// </remarks>
 internal sealed class ImageDefaults
 {

@@ -5,12 +5,13 @@ namespace Coordinator.Installation;
 
 /// <summary>The options for restoring a new cluster into empty databases.</summary>
 /// <param name="File">
-/// The absolute path of the only group's snapshot file, or of a folder with one file per group.
+/// The absolute path of a folder with one snapshot file per group. For a single-group cluster, this can be the path of
+/// the snapshot file itself.
 /// </param>
 /// <param name="Floor">The minimum initial log index and revision.</param>
 /// <param name="HoldBack">
-/// The grace period after the restore, during which no locks are granted. If <see langword="null"/>, it is the longest
-/// time for which a former holder can still use a lock.
+/// The grace period after the restore, during which no locks are granted. If <see langword="null"/>, the grace period
+/// is the longest time for which a client of the original cluster can still use a lock.
 /// </param>
 internal sealed record RestoreOptions(string File, long Floor, TimeSpan? HoldBack)
 {

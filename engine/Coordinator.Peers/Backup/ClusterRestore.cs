@@ -50,22 +50,23 @@ public sealed record ClusterRestore
             : Files.Select(Unfit).FirstOrDefault(Is));
 
     /// <summary>
-    /// Returns the initial log index and revision of all restored groups. The value exceeds every index and revision
-    /// that the original cluster can have issued, because it is at least the current time in microseconds and a group
-    /// appends at most one entry per microsecond.
+    /// Returns the initial log index and revision of all restored groups. The value is at least the current time in
+    /// microseconds. A group appends at most one log entry per microsecond, so the value exceeds every index and
+    /// revision that the original cluster can have issued.
     /// </summary>
     internal long StartAt(DateTimeOffset now) => Math.Max(HighestInFiles + 1, Math.Max(MicrosecondsOf(now), Floor));
 
     /// <summary>
-    /// Returns <see cref="StartAt"/> after checking that the current time in microseconds or <see cref="Floor"/>
-    /// exceeds every index and revision in the snapshot files.
+    /// Returns <see cref="StartAt"/> after verifying that the value is safe. Either the current time in microseconds or
+    /// <see cref="Floor"/> must exceed every index and revision in the snapshot files.
     /// </summary>
     /// <remarks>
-    /// If the time is not higher, either the clock is behind or the original cluster started at a higher index. In both
-    /// cases, fencing tokens that were issued after the files were written can exceed the time.
+    /// If the current time does not exceed those values, either the clock is behind or the original cluster started at
+    /// a higher index. In both cases, the original cluster may have issued fencing tokens after the snapshot that are
+    /// higher than the current time in microseconds.
     /// </remarks>
     /// <exception cref="GroupStartException">
-    /// Neither the time nor <see cref="Floor"/> exceeds the highest index or revision in the files.
+    /// Neither the current time nor <see cref="Floor"/> exceeds the highest index or revision in the files.
     /// </exception>
     internal long SafeStartAt(DateTimeOffset now) => MicrosecondsOf(now) > HighestInFiles || Floor > HighestInFiles
         ? StartAt(now)

@@ -8,10 +8,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Peers;
 
-/// <summary>Creates a new cluster after the host has checked that none exists (safety rule 1).</summary>
+/// <summary>Creates a new cluster after the host has checked that no cluster exists (safety rule 1).</summary>
 /// <remarks>
-/// Invariant: all initial peers of a database are stored in one transaction. Their durability markers, if any, are
-/// written before that transaction. Markers that remain after a crash do not block the next attempt.
+/// Invariant: all initial peers of a database are stored in one transaction. If the peers have durability markers, the
+/// markers are written before that transaction. Markers that remain after a crash do not block the next bootstrap
+/// attempt.
 /// </remarks>
 internal sealed class Bootstrapper(int groups, StateSettings state, ClusterRestore? restore, WitnessOptions marker, ILogger log)
 {

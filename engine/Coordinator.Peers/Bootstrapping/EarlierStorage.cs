@@ -61,8 +61,8 @@ internal static class EarlierStorage
     {
         try
         {
-            // A durability marker that records no write was left by an interrupted bootstrap. No other peer has seen
-            // that storage, so it does not count.
+            // Ignore a durability marker that records no write. Such a marker was left by an interrupted bootstrap,
+            // before its peer communicated with any other peer.
             return new DurabilityMarkerFile(folder, storage).Read() is { } known && (known.Mark.WriteSeq > 0 || known.Verdict is not null);
         }
         catch (CorruptRowException)

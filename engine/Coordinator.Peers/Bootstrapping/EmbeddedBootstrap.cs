@@ -12,8 +12,9 @@ internal static class EmbeddedBootstrap
 {
     /// <summary>Reads the stored cluster, or bootstraps a new one if the database is empty.</summary>
     /// <exception cref="GroupStartException">
-    /// The database belongs to a silo of the cluster host, has a different number of groups, is not empty although a
-    /// restore was requested, or is not the database in which this host's peers were stored.
+    /// The database cannot be used for one of these reasons. It belongs to a server of a multi-server cluster. It has a
+    /// different number of groups. A restore was requested, but the database is not empty. This host previously stored
+    /// its peers in a different database.
     /// </exception>
     public static async Task<StoredCluster> ReadOrBootstrapAsync(
         SiloGroupOptions options, PeerDatabase database, ILogger log, CancellationToken cancellationToken)

@@ -112,7 +112,8 @@ internal static class GroupBootstrap
         bootstrap.Restore is { } restore ? restore.Files.Count : bootstrap.Further.Count + 1;
 
     /// <summary>
-    /// Returns whether the bootstrap assigned peers to the silo and those peers were created for its current database.
+    /// Returns whether the bootstrap record assigns peers to the silo, with storage IDs that match the silo's current
+    /// database.
     /// </summary>
     public static bool Lists(ClusterBootstrap bootstrap, StoredSilo silo) => bootstrap.Restore is not null
         ? RestoredBootstrap.Lists(bootstrap, silo)

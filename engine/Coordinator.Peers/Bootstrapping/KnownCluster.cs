@@ -6,8 +6,8 @@ namespace Coordinator.Peers;
 /// Records the ID of the cluster that last ran on this machine, in a file next to the durability markers.
 /// </summary>
 /// <remarks>
-/// Invariant: if the database was emptied and another machine bootstrapped a new cluster in it, a machine that has this
-/// file never mistakes the new cluster for the old one.
+/// Another machine might bootstrap a new cluster in the same database after the database was emptied. Invariant: a
+/// machine that has this file never mistakes that new cluster for the old one.
 /// </remarks>
 internal static class KnownCluster
 {

@@ -10,8 +10,9 @@ using Google.Protobuf;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Bootstraps a cluster from snapshot files. The bootstrapping silo alone chooses the values that could differ between
-/// silos, which are the cluster ID, the storage IDs, the initial index and revision, and the grace period.
+/// Bootstraps a cluster from snapshot files. The bootstrapping silo chooses all values that could otherwise differ
+/// between silos. These values are the cluster ID, the storage IDs, the initial index and revision, and the grace
+/// period.
 /// </summary>
 /// <remarks>
 /// Invariant: a silo creates its peers only if its initial state is byte-for-byte identical to that of the

@@ -10,11 +10,11 @@ namespace Coordinator.Peers;
 
 /// <summary>Creates the initial peers of a silo in a cluster, one per group (safety rule 1).</summary>
 /// <remarks>
-/// Each silo first stores a random storage ID. The silo whose ID sorts first bootstraps the cluster once it reaches all
-/// other silos and none of them knows of a cluster. The initial state lists the storage IDs that the silos reported. An
-/// interrupted start is resumed by the next start.
-/// <para>Invariant: a peer is stored only in the database whose storage ID is listed for it, so an emptied database
-/// never revives an old peer.</para>
+/// Each silo first stores a random storage ID. The silo whose silo ID sorts first bootstraps the cluster. It waits
+/// until all other silos are reachable and have reported that they know of no existing cluster. The initial state lists
+/// the storage IDs that the silos reported. An interrupted bootstrap resumes at the next startup.
+/// <para>Invariant: a peer is stored only in the database whose storage ID is listed for that peer. An old peer is
+/// therefore never recreated in a database that was emptied.</para>
 /// </remarks>
 [SuppressMessage("Reliability", "CA1001", Justification = "A SemaphoreSlim needs no disposal unless its wait handle is used.")]
 internal sealed partial class SiloBootstrap(
@@ -63,8 +63,9 @@ internal sealed partial class SiloBootstrap(
     }
 
     /// <summary>
-    /// Prevents a completed restore from running again on the next start. A restore is allowed in two cases: the
-    /// database is empty, or the same restore has already stored its peers there and no group has had a leader yet.
+    /// Prevents a completed restore from running again at the next startup. A restore is allowed if the database is
+    /// empty. It is also allowed if the same restore has already stored its peers in the database but no group has had
+    /// a leader yet.
     /// </summary>
     /// <exception cref="GroupStartException">The restore is not allowed.</exception>
     public async Task RejectSecondRestoreAsync(CancellationToken cancellationToken)
@@ -82,7 +83,7 @@ internal sealed partial class SiloBootstrap(
     }
 
     /// <summary>Creates the response to another silo's query about the cluster.</summary>
-    public BootstrapAnswer Response()
+    public BootstrapAnswer Respond()
     {
         var response = new BootstrapAnswer
         {

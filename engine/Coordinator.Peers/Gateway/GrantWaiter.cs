@@ -4,17 +4,17 @@ using Coordinator.Grains;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Waits for an acquire request to be granted. If the wait times out or the caller disconnects, cancels the wait
-/// through the Raft log (safety rule 16).
+/// Waits for an acquire request to be granted. If the wait times out or the caller disconnects, this class cancels the
+/// request through the Raft log (safety rule 16).
 /// </summary>
 /// <remarks>
-/// Invariants: a caller receives "not acquired" only after the cancellation is committed. An abandoned request that
-/// cannot be retried leaves no queued wait or held lock behind.
+/// Invariants: a caller receives "not acquired" only after the cancellation is committed. If the caller abandons a
+/// request that cannot be retried, the request neither stays queued nor keeps a lock.
 /// </remarks>
 /// <param name="propose">Proposes a command to the local or remote leader.</param>
 /// <param name="runInBackground">Tracks work that outlives its request.</param>
 /// <param name="decisionTimeout">
-/// How long to wait for a quorum's decision after the caller's wait has timed out.
+/// How long to wait for a quorum to commit the outcome after the caller's wait has timed out.
 /// </param>
 /// <param name="stopping">Canceled when the gateway stops.</param>
 internal sealed class GrantWaiter(
@@ -45,9 +45,9 @@ internal sealed class GrantWaiter(
     {
         try
         {
-            // The replica leaves the future pending until it knows the outcome, because undoing the acquire request
-            // requires that outcome. The caller cannot wait that long, so report an unknown outcome after the decision
-            // timeout and clean up in the background.
+            // The replica completes `future` only when it knows the outcome, because the outcome is needed to undo
+            // the acquire request. That can take longer than the caller can wait. After the decision timeout, report an
+            // unknown outcome and undo the request in the background.
             if (acquire.RequestId == 0 && !await IsKnownInTimeAsync(future, abandoned))
             {
                 runInBackground(AbandonAsync(acquire, future));
@@ -203,8 +203,8 @@ internal sealed class GrantWaiter(
         var back = new Command { SessionId = acquire.SessionId, Caller = acquire.Caller, Identity = acquire.Identity };
         if (granted.Holds > 0)
         {
-            // A reentrant acquire request only increments the hold count of an existing lock, so it cannot be canceled
-            // by its log index. Release it by its fencing token.
+            // Release the lock by its fencing token. A reentrant acquire request cannot be canceled by its log
+            // index, because the request only increments the hold count of an existing lock.
             back.ReleaseLock = new ReleaseLock
             {
                 Kind = acquire.AcquireLock.Kind,
@@ -216,8 +216,9 @@ internal sealed class GrantWaiter(
             await propose(back, stopping);
             return;
         }
-        // Release everything that this request was granted, identifying the request by its log index. That command is
-        // safe to retry. If the request was granted without waiting, its fencing token equals its log index.
+        // Release everything that was granted to this request. The cancel command identifies the request by its log
+        // index and is safe to retry. If the request was granted without waiting, its log index equals its fencing
+        // token.
         long entryIndex = future.Queued.IsCompletedSuccessfully ? await future.Queued : granted.Token;
         back.CancelWait = new CancelWait { EntryIndex = entryIndex, ReleaseIfGranted = true };
         while (!IsDecided((await propose(back, stopping)).Result.Error))

@@ -15,8 +15,8 @@ public partial class GroupGateway
     private readonly RequestForwarder? _forwarder;
 
     /// <summary>
-    /// The reason why this silo runs no peer of the group, or <see langword="null"/> if it runs one or is not expected
-    /// to.
+    /// The reason why this silo runs no peer of the group. The value is <see langword="null"/> if the silo runs a peer
+    /// or is not expected to run one.
     /// </summary>
     internal string? Notice { get; set; }
 

@@ -69,9 +69,9 @@ public partial class GroupGateway
     }
 
     /// <summary>
-    /// Returns whether a rejected request should be retried with another peer. Waits briefly if no other peer is known
-    /// yet, because a peer sends its responses before it publishes its status, so a new leader becomes visible slightly
-    /// later.
+    /// Returns whether a rejected request should be retried with another peer. The method waits briefly if no other
+    /// peer is known yet. A new leader can become visible slightly after the rejection, because a peer sends its
+    /// responses before it publishes its status.
     /// </summary>
     /// <param name="asked">The peer that rejected the request, or <see langword="null"/> if no peer was found.</param>
     /// <param name="locate">
@@ -124,9 +124,9 @@ public partial class GroupGateway
         peer.Status is { Service: ServiceState.Running, Leader.IsNone: false, IsCatchingUp: false } && IsMember(peer);
 
     /// <summary>
-    /// Returns whether the peer's own state lists it as a member of the group. Other peers must not serve requests: a
-    /// removed peer would wait forever for the leader's response, and a new peer has no access policy or keys until it
-    /// receives its first snapshot.
+    /// Returns whether the peer's own state lists the peer as a member of the group. A non-member must not serve
+    /// requests. A removed peer would wait forever for the leader's response. A new peer has no access policy or keys
+    /// until it receives its first snapshot.
     /// </summary>
     private static bool IsMember(PeerLoop peer) => peer.Status.Membership.Find(peer.Peer) is not null;
 

@@ -7,8 +7,8 @@ namespace Coordinator.Grains;
 
 /// <summary>Saves snapshots for operators.</summary>
 /// <remarks>
-/// Invariant: a silo handles one snapshot at a time, from the request until the last byte is sent or the caller
-/// disconnects, because each snapshot keeps a group's entire state in memory.
+/// Invariant: a silo handles one snapshot at a time, because each snapshot keeps a group's entire state in memory. A
+/// snapshot is in progress from the request until the last byte is sent or the caller disconnects.
 /// </remarks>
 public partial class GroupGateway
 {

@@ -15,11 +15,11 @@ public partial class GroupGateway
     /// from the leader's silo if no local replica can serve the watch. A page that contains an error ends the stream.
     /// </summary>
     /// <remarks>
-    /// Nothing is buffered for a caller that does not request the next page. When there are no changes, an empty page
-    /// reports the current revision. Pages can be shared between watches and must not be modified.
-    /// <para>Once started, a watch survives the loss of its replica and any period without a leader, because its only
-    /// state is the position in its next request. If no local replica can recover, the watch ends after the other silos
-    /// have been unreachable for the leader timeout.</para>
+    /// No events are buffered until the caller requests the next page. When there are no changes, an empty page reports
+    /// the current revision. Pages can be shared between watches and must not be modified.
+    /// <para>A running watch survives the loss of its replica and any period without a leader. This works because each
+    /// page request carries the watch position, and the watch has no other state. The watch ends if no local replica
+    /// can recover and the other silos stay unreachable for longer than the leader timeout.</para>
     /// </remarks>
     /// <param name="abandoned">Cancels the watch with an <see cref="OperationCanceledException"/>.</param>
     public virtual async IAsyncEnumerable<WatchPage> WatchAsync(
@@ -72,8 +72,9 @@ public partial class GroupGateway
             : null;
         if (page is null)
             return new WatchPage { Position = EmptyPosition(), Error = ErrorCode.NotLeader, Message = NoReplicaText };
-        // Split the events into frames only if the forwarding silo can resume in the middle of a revision. An older
-        // version cannot, so it is unable to receive a revision that exceeds the maximum frame size.
+        // Split the events into frames only if the forwarding silo can resume in the middle of a revision. A silo of an
+        // older version cannot resume there, and therefore cannot receive a revision that exceeds the maximum frame
+        // size.
         return watch.Config is { HasAfterKey: true } ? WatchPageSplitter.Split(WatchPageSplitter.WithoutDelivered(page, watch)).First() : page;
     }
 

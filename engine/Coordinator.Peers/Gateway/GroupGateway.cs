@@ -6,8 +6,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The entry point to one group in this process for all client interfaces. The gateway finds the leader, keeps requests
-/// open across leadership changes, and ends lock waits.
+/// The entry point through which all client interfaces in this process access one Raft group. The gateway finds the
+/// leader, keeps requests open across leadership changes, and completes requests that wait for a lock.
 /// </summary>
 /// <remarks>
 /// This type is thread-safe. Expected rejections are returned as error codes and are never thrown. Invariant: the
@@ -26,8 +26,8 @@ public partial class GroupGateway : IAsyncDisposable
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// A callback that reports, for the group status, which failures an acknowledged write can survive. If
-    /// <see langword="null"/>, the status omits this information.
+    /// A callback that reports which failures an acknowledged write can survive. The result is shown in the group
+    /// status. If the callback is <see langword="null"/>, the status omits this information.
     /// </summary>
     internal Func<Durability?>? Durability { get; set; }
 
@@ -51,8 +51,9 @@ public partial class GroupGateway : IAsyncDisposable
     internal Func<MemberFact, AbsentPeer> DescribeAbsent { get; set; } = _ => AbsentPeer.Unknown("");
 
     /// <summary>
-    /// A callback that adds to the group status the silo on which each peer currently runs. It is set if the membership
-    /// locates peers by database, and is <see langword="null"/> if the membership already names their silos.
+    /// A callback that adds each peer's current silo to the group status. The callback is set if the membership records
+    /// identify a peer's location by database. It is <see langword="null"/> if the records already name each peer's
+    /// silo.
     /// </summary>
     internal Func<GroupStatus, GroupStatus>? AddSilos { get; set; }
 
@@ -96,9 +97,9 @@ public partial class GroupGateway : IAsyncDisposable
     /// because the task of a queued acquire request completes only when the request stops waiting.
     /// </summary>
     /// <param name="abandoned">
-    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>, but does not cancel the command. An
-    /// acquire request without a request ID is treated differently, because it cannot be retried. It is canceled
-    /// through the Raft log, and its lock is released if it was already granted (safety rule 16).
+    /// Cancels the caller's wait with an <see cref="OperationCanceledException"/>, but does not cancel the command. The
+    /// exception is an acquire request without a request ID, which cannot be retried. The gateway cancels such a
+    /// request through the Raft log and releases the lock if it was already granted (safety rule 16).
     /// </param>
     public virtual Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
@@ -127,8 +128,8 @@ public partial class GroupGateway : IAsyncDisposable
     }
 
     /// <summary>
-    /// Checks the group's access policy for an operation that is neither a command nor a query, and is therefore not
-    /// checked by a replica. Operators are authorized without a quorum.
+    /// Checks an operation against the group's access policy. Use this method for operations other than commands and
+    /// queries, because replicas check only those two. Operators are authorized without a quorum.
     /// </summary>
     /// <returns><see langword="null"/> if the operation is allowed, or the error response otherwise.</returns>
     public virtual async Task<QueryAnswer?> AuthorizeAsync(Identity who, Permission permission, CancellationToken abandoned)

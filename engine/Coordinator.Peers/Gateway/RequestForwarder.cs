@@ -10,7 +10,7 @@ namespace Coordinator.Peers;
 /// continues to apply the log. If that silo is unresponsive, the requests fail as soon as another leader is known, so
 /// that callers can use the new leader.
 /// </remarks>
-/// <param name="isSuperseded">Returns whether the given silo is known to no longer host the leader.</param>
+/// <param name="isSuperseded">Returns true if the leader is known to have moved away from the given silo.</param>
 internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isSuperseded, TimeProvider time)
 {
     /// <summary>
@@ -47,7 +47,10 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
         }
     }
 
-    /// <summary>Probes each former leader's silo that still has pending requests. Does not block.</summary>
+    /// <summary>
+    /// Probes every silo that no longer hosts the leader but still has pending forwarded requests. This method does not
+    /// block.
+    /// </summary>
     public void LeadershipChanged()
     {
         foreach ((string silo, SentTo sent) in _sent)
@@ -65,7 +68,8 @@ internal sealed class RequestForwarder(OtherSilos others, Func<string, bool> isS
 
     private async Task CheckAsync(string silo, SentTo sent)
     {
-        // Probe with an empty request. Every version rejects it immediately, which shows that the silo is responsive.
+        // Probe the silo with an empty request. Every server version rejects an empty request immediately, and the
+        // rejection shows that the silo is responsive.
         Task<ForwardedAnswer> response = others.AskAsync(silo, new ForwardedRequest(), sent.Unresponsive.Token);
         await Task.WhenAny(response, Task.Delay(MaxResponse, time));
         if (!response.IsCompleted)

@@ -4,8 +4,8 @@ namespace Coordinator.Peers;
 
 /// <summary>
 /// Splits a batch of watch events (a page) into parts that each fit in one wire frame. The events of a large revision
-/// can span several parts, and the revision counts as delivered only with its last part. A watcher that disconnects
-/// before that part receives the whole revision again.
+/// can span several parts. The revision counts as delivered only after its last part is delivered. A watcher that
+/// disconnects earlier receives the whole revision again.
 /// </summary>
 internal static class WatchPageSplitter
 {
@@ -35,8 +35,8 @@ internal static class WatchPageSplitter
     }
 
     /// <summary>
-    /// Removes the events that the watcher has already received from a page that starts with a partially delivered
-    /// revision. The original page is not modified, because it can be shared.
+    /// Returns the page without the events that the watcher has already received. Such events exist if the page starts
+    /// with a partially delivered revision. The original page is not modified, because it can be shared.
     /// </summary>
     public static WatchPage WithoutDelivered(WatchPage page, Watch watch)
     {
@@ -63,7 +63,7 @@ internal static class WatchPageSplitter
             part.Continues = page.Continues;
             return part;
         }
-        // The next revision to deliver is that of the first event after this part. All earlier revisions are complete.
+        // Delivery continues at the revision of the first event after this part. All earlier revisions are complete.
         part.NextRevision = page.Events[end].Entry.ModifyRevision;
         part.Continues = page.Events[end - 1].Entry.ModifyRevision == part.NextRevision;
         return part;

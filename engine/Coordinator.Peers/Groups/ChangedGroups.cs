@@ -3,9 +3,10 @@ using System.Threading.Channels;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// A non-blocking queue of changed groups with many producers and one consumer. Each group is queued at most once.
+/// A non-blocking queue of changed groups. The queue supports many producers and one consumer, and contains each group
+/// at most once.
 /// </summary>
-/// <remarks>Invariant: a change that occurs after a group was dequeued queues the group again.</remarks>
+/// <remarks>Invariant: if a group changes after it was dequeued, the group is queued again.</remarks>
 internal sealed class ChangedGroups(int groups)
 {
     private readonly int[] _waits = new int[groups];

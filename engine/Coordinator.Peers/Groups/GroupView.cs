@@ -68,12 +68,13 @@ internal sealed class GroupView
     public int FeatureLevel => _facts.Select(fact => fact.FeatureLevel).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// The highest feature level that all members support according to the leader. It is at least the current level.
+    /// The highest feature level that all members support, according to the leader. The value is never lower than the
+    /// group's current feature level.
     /// </summary>
     public int PossibleLevel => Math.Max(
         FeatureLevel, _facts.Where(PeerStatusReport.Leads).MaxBy(fact => fact.Term)?.PossibleLevel ?? 0);
 
-    /// <summary>Whether the group can still be rolled back to the previous version.</summary>
+    /// <summary>Whether the group can still be downgraded to the previous software version.</summary>
     public bool CanGoBack => FeatureLevel is > 0 and <= FeatureLevels.KnownBefore;
 
     public IReadOnlyList<GroupFact> Facts => _facts;
@@ -95,8 +96,8 @@ internal sealed class GroupView
                 local = status;
         }
         var view = new GroupView(group, [.. facts], others?.Facts ?? [], local);
-        // Use the same status snapshot that the leader's report was built from, so that DeparturesKnown is consistent
-        // with the member list in that report.
+        // Compute DeparturesKnown from the same status snapshot as the rest of the leader's report, so that the value
+        // is consistent with the report's member list.
         if (SettledOf(statuses) is { } leader)
             facts[statuses.IndexOf(leader)].DeparturesKnown = view.AreDeparturesKnown(leader);
         return view;
@@ -145,8 +146,8 @@ internal sealed class GroupView
     }
 
     /// <summary>
-    /// Returns whether these voters would form a quorum, which requires that a majority is reachable, running and
-    /// caught up.
+    /// Returns whether the given voters would form a quorum. A majority of them must be reachable, running and caught
+    /// up.
     /// </summary>
     public bool WouldServe(IReadOnlyCollection<PeerId> voters) =>
         Members.Count(member => voters.Contains(new PeerId(member.PeerId)) && HasCaughtUp(member)) > voters.Count / 2;

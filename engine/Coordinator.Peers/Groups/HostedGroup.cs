@@ -9,8 +9,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// The host-independent runtime of one group in a process. It owns the list of local peers, the client gateway and
-/// membership maintenance. Host-specific behavior is behind <see cref="IPeerHost"/>.
+/// The host-independent runtime of one Raft group in a process. This class owns the list of local peers and the client
+/// gateway, and it maintains the membership. <see cref="IPeerHost"/> provides the host-specific behavior.
 /// </summary>
 /// <remarks>
 /// Invariant: every change to the local view of the group is counted and reported to <see cref="HostedGroups"/>.
@@ -161,9 +161,10 @@ internal sealed class HostedGroup : IAsyncDisposable
     }
 
     /// <summary>
-    /// Appends the current log time to the log if the leader is local and any session or lease can expire. After all
-    /// peers restart, they can recover the log time only from the log (safety rule 10). The method stops waiting after
-    /// <paramref name="limit"/>, because a failure only delays the expiration of sessions and leases.
+    /// Writes the current log time (the group's replicated clock) to the Raft log. The write happens only if the leader
+    /// is local and a session or lease can expire. After all peers restart, the Raft log is their only source for that
+    /// time (safety rule 10). This method stops waiting after <paramref name="limit"/>, because a failed write only
+    /// delays the expiration of sessions and leases.
     /// </summary>
     public async Task RecordTimeAsync(TimeSpan limit)
     {

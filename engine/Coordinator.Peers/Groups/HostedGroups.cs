@@ -77,7 +77,9 @@ internal sealed class HostedGroups(int count, TimeProvider time, ILogger log) : 
             await _balancer.DisposeAsync();
     }
 
-    /// <summary>Uses a single timer to poll all groups that have pending work. Sleeps while no group has any.</summary>
+    /// <summary>
+    /// Polls all groups that have pending work, using a single timer. The loop sleeps while no group has pending work.
+    /// </summary>
     private async Task ReconcileAsync()
     {
         var busy = new HashSet<HostedGroup>(_groups);

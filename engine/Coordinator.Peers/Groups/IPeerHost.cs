@@ -7,12 +7,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// The host-specific operations of a <see cref="HostedGroup"/>, which determine where peers are stored and how new ones
-/// are created.
+/// The host-specific operations of a <see cref="HostedGroup"/>. These operations determine where peers are stored and
+/// how new peers are created.
 /// </summary>
 /// <remarks>
-/// A <i>location</i> is the permanent storage place of a peer, as named in its membership record. It is a silo if each
-/// silo has its own database, or a database if every silo can reach every database.
+/// A <i>location</i> is where a peer is permanently stored. The peer's membership record names the location. If each
+/// silo has its own database, a location is a silo. If every silo can reach every database, a location is a database.
 /// </remarks>
 internal interface IPeerHost
 {
@@ -33,8 +33,8 @@ internal interface IPeerHost
     TimeSpan? ReplaceLostAfter { get; }
 
     /// <summary>
-    /// Returns whether this silo has restarted and has not yet resumed a peer that it ran before. If another silo is
-    /// stopped during this time, the group can lose its quorum.
+    /// Returns whether this silo still has to resume a peer that it ran before its restart. If another silo is stopped
+    /// during this time, the group can lose its quorum.
     /// </summary>
     bool AwaitsPeers(GroupView view);
 
@@ -48,7 +48,7 @@ internal interface IPeerHost
     DatabaseHealth GetDatabaseHealth();
 
     /// <summary>
-    /// Returns the feature level that each other reachable silo supports, whether or not it has a peer.
+    /// Returns the supported feature level of every other reachable silo, including silos that host no peer.
     /// </summary>
     IReadOnlyList<SiloLevel> GetSupportedLevels();
 
@@ -76,14 +76,14 @@ internal interface IPeerHost
     Task<PeerMade> MakeAsync(string location, PeerId id, PeerPurpose purpose, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns whether the storage of a member is gone. It is called for members for which no silo reports a status.
-    /// Returns <see langword="null"/> if the result is currently unknown and a later status report would not provide
-    /// it.
+    /// Returns whether a member's storage is gone. This method is called when no silo reports a status for the member.
+    /// Returns <see langword="null"/> if the result is currently unknown and waiting for a status report would not
+    /// help.
     /// </summary>
     ValueTask<bool?> IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Returns a description for operators of a member for which no silo reports a status. Does not block.
+    /// Describes a member for operators when no silo reports a status for that member. This method does not block.
     /// </summary>
     AbsentPeer DescribeAbsent(MemberFact member);
 

@@ -4,9 +4,9 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Logs an error that lists the missing members when groups lose their quorum, and logs again when all groups have
-/// regained it. Each event is logged once, regardless of the number of groups and peers. Normal elections are too short
-/// to be logged.
+/// Logs an error when Raft groups lose their quorum. The error lists the missing members. Another message is logged
+/// when all groups have a quorum again. Each event is logged once, regardless of the number of groups and peers. Normal
+/// elections are too short to be logged.
 /// </summary>
 internal sealed class QuorumMonitor(TimeProvider time, ILogger log)
 {

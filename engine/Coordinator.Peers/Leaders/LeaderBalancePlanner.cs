@@ -1,21 +1,21 @@
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Decides which group leaders a silo moves to other silos, so that all silos lead about the same number of groups.
+/// Decides which leaderships a silo transfers to other silos, so that all silos lead about the same number of groups.
 /// This type has no side effects.
 /// </summary>
 /// <remarks>
-/// Invariants: if several silos have the same view, only one of them moves leaders. A difference of one group is
-/// tolerated. No silo receives so many leaders at once that it must move some back, even if two silos move leaders to
-/// it concurrently.
+/// Invariants: if several silos have the same view, only one of them transfers leaderships. Leader counts are allowed
+/// to differ by one. A silo never receives so many leaderships that it must transfer some back, even if it receives
+/// them from two silos concurrently.
 /// </remarks>
 internal static class LeaderBalancePlanner
 {
     private const int MinDifference = 2;
 
     /// <summary>
-    /// One pass moves at most the difference in leader counts divided by this value, because the counts of the other
-    /// silos can be stale.
+    /// Limits the leadership transfers in one balancing pass. The limit is the difference between the silos' leader
+    /// counts, divided by this value. The limit is needed because the counts from other silos can be stale.
     /// </summary>
     private const int TransferDivisor = 4;
 

@@ -5,18 +5,19 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Moves leaders from this silo to silos that lead fewer groups. It moves a few at a time and then checks the result.
+/// Moves leaders from this silo to silos that lead fewer groups. The balancer moves a few leaders at a time and then
+/// checks the result.
 /// </summary>
 /// <remarks>
 /// Invariants: no leader moves while any group has an unavailable voter or a lagging learner, because recovery has
-/// priority. The leader count of a silo comes from that silo's own status reports. A silo therefore receives no more
-/// leaders until it has reported those that it already received.
+/// priority. Each silo reports its own leader count. A silo therefore receives no more leaders until its reports
+/// include the leaders that it already received.
 /// </remarks>
 internal sealed class LeaderBalancer : IAsyncDisposable
 {
     /// <summary>
-    /// The factor by which the balance is checked more often while leaders are moving. This silo may be the next one
-    /// that has to move leaders.
+    /// How many times more often the balancer checks the leader distribution while leaders are moving. The checks are
+    /// more frequent because this silo may have to move leaders next.
     /// </summary>
     private const int CheckRateWhileMoving = 10;
 

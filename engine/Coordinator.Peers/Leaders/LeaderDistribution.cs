@@ -50,8 +50,8 @@ internal sealed record LeaderDistribution(LeaderBalancePlan Plan, IReadOnlyDicti
     private static long ChangesOf(IReadOnlyList<HostedGroup> groups) => groups.Sum(group => group.Gateway.Changes);
 
     /// <summary>
-    /// Returns the silo that reports having the group's leader, or <see langword="null"/> if the latest leader has not
-    /// reported yet.
+    /// Returns the silo that hosts the group's leader, or <see langword="null"/> if the latest leader has not yet
+    /// reported that it leads.
     /// </summary>
     private static string? LeaderOf(LeaderBalancerContext silo, HostedGroup group, GroupView view) =>
         view.Members.FirstOrDefault(member => member.PeerId == view.Leader.Value) is { } leader

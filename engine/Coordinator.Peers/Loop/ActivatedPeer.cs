@@ -5,12 +5,12 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// A peer whose storage this process has just taken over. A <see cref="PeerLoop"/> starts from this data.
+/// A peer whose storage this process has just taken over (activated). A <see cref="PeerLoop"/> starts from this data.
 /// </summary>
-/// <param name="Loaded">The stored state, read after the activation committed (safety rule 2).</param>
+/// <param name="Loaded">The stored state, which is read after the activation has committed (safety rule 2).</param>
 /// <param name="Evidence">
-/// The record of earlier writes, read before the activation. The storage is compared with it to detect a database
-/// rollback before the peer participates in its group.
+/// A record of earlier writes, which is read before the activation. Before the peer participates in its group, it
+/// compares its storage with this record to detect a database rollback.
 /// </param>
 /// <param name="DurabilityMarker">The durability marker to update, or <see langword="null"/> if there is none.</param>
 internal sealed record ActivatedPeer(LoadedPeer Loaded, StorageEvidence Evidence, IDurabilityMarker? DurabilityMarker);

@@ -4,15 +4,16 @@ using Coordinator.Replica;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Reduces a peer's outgoing traffic by briefly delaying messages that the next message is likely to make redundant.
+/// Reduces a peer's outgoing traffic by briefly delaying a message when a follow-up message is likely to make it
+/// redundant.
 /// </summary>
 /// <remarks>
 /// Two kinds of message are delayed: the empty append that announces a new commit index, and a follower's provisional
-/// response during a linearizable read. Together with their responses, they make up half of all messages. They are
+/// response during a linearizable read. These messages and their responses make up half of all messages. They are
 /// delayed only while follow-up messages keep arriving quickly. An instance may be used only by the peer loop that owns
 /// it.
-/// <para>Invariants: messages to one peer keep their order, and a message is dropped only in favor of a later one of
-/// the same type. To Raft, this looks like a late or lost message.</para>
+/// <para>Invariants: messages to one peer keep their order. A message is dropped only when a later message of the same
+/// type replaces it. Raft sees only a late or lost message.</para>
 /// </remarks>
 /// <param name="send">Sends an envelope to another peer.</param>
 /// <param name="wake">Triggers an iteration of the peer loop. It is called from a timer.</param>
@@ -59,7 +60,8 @@ internal sealed class HeldMessages(Action<Envelope> send, Action wake, TimeProvi
     }
 
     /// <summary>
-    /// Sends each delayed message for which no follow-up message is expected or none has arrived in time.
+    /// Sends each delayed message unless a follow-up message is still expected. A message is also sent when its delay
+    /// has elapsed.
     /// </summary>
     public void EndTurn()
     {

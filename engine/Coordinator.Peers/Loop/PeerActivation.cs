@@ -20,7 +20,7 @@ internal static class PeerActivation
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, string owner, TimeSpan limit,
         TimeProvider time, ILogger log, CancellationToken cancellationToken)
     {
-        // Read the durability marker before activating, so that it describes only earlier activations.
+        // Read the durability marker before activating the peer, so that the marker describes only earlier activations.
         IDurabilityMarker? marker = options.Of(key, storageId);
         StorageWitness? known = await ReadAsync(key, marker, log, cancellationToken);
         if (options is { Renews: true, TrustStorage: false } && known is { Moment.Origin: 0, Verdict: null })
@@ -69,9 +69,9 @@ internal static class PeerActivation
     }
 
     /// <summary>
-    /// Checks whether the database was restored from a dump, for a durability marker that does not record which
-    /// transaction created the peer's row. Activating the peer erases the signs of a restore, so a positive result is
-    /// first written to the marker.
+    /// Checks whether the database was restored from a dump. This check is used if the durability marker does not
+    /// record which transaction created the peer's row. Activating the peer erases the signs of a restore, so this
+    /// method first records a detected restore in the marker.
     /// </summary>
     private static async Task<StorageWitness> CheckForRestoreAsync(
         PeerKey key, StorageWitness known, IDurabilityMarker marker, PeerDatabase database, TimeProvider time, ILogger log, CancellationToken cancellationToken)
@@ -129,8 +129,8 @@ internal static class PeerActivation
 
     /// <summary>
     /// Creates a peer's durability marker before the peer's rows are created. The peer can then verify its storage
-    /// against the marker and does not have to wait for silos that have not joined yet. An existing marker is kept,
-    /// because it describes earlier rows.
+    /// against the marker without waiting for silos that have not joined yet. An existing marker is not overwritten,
+    /// because that marker describes rows that were created earlier.
     /// </summary>
     public static async Task PrepareAsync(
         PeerKey key, Guid storageId, PeerDatabase database, WitnessOptions options, CancellationToken cancellationToken)

@@ -24,8 +24,11 @@ internal abstract record PeerInput
         public abstract void SubmitTo(ReplicaMachine replica);
     }
 
-    /// <summary>A request with a typed future.</summary>
-    /// <param name="Submit">A static delegate, so that a request allocates no closure.</param>
+    /// <summary>A request whose response is delivered through a future of type <c>TFuture</c>.</summary>
+    /// <param name="Submit">
+    /// The delegate that submits the request to the replica. The delegate is static, so that a request allocates no
+    /// closure.
+    /// </param>
     internal sealed record Request<TFuture>(TFuture Future, Action<ReplicaMachine, TFuture> Submit) : Request
     {
         public override void SubmitTo(ReplicaMachine replica) => Submit(replica, Future);

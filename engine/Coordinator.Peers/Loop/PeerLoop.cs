@@ -63,8 +63,9 @@ public sealed class PeerLoop : IAsyncDisposable
     private int _tickQueued;
 
     /// <summary>
-    /// The timestamp at which the peer last logged that a caller has seen a higher log index than the group has. That
-    /// message is rate-limited, because any client can send an arbitrary index.
+    /// The timestamp of the last warning about a possible rollback. The warning is logged when a caller reports a log
+    /// index that is higher than the group's index. The warning is rate-limited, because any client can send an
+    /// arbitrary index.
     /// </summary>
     private long? _rollbackLoggedAt;
     private volatile ReplicaStatus _status;
@@ -113,8 +114,8 @@ public sealed class PeerLoop : IAsyncDisposable
     internal PeerAddition? Addition { get; set; }
 
     /// <summary>
-    /// Whether the peer recovers automatically from a database rollback at its next activation. This applies only if it
-    /// is the group's only peer.
+    /// Whether the peer recovers automatically from a database rollback at its next activation. This setting applies
+    /// only if the group has no other peers.
     /// </summary>
     internal bool RenewsStorage { get; init; }
 
@@ -125,8 +126,8 @@ public sealed class PeerLoop : IAsyncDisposable
     internal bool IsToBeRenewed => RenewsStorage && _status is { IsOutdated: true, Membership.Peers.Count: 1 };
 
     /// <summary>
-    /// A callback that runs after each loop iteration has published the peer's status. It may be skipped for the first
-    /// iteration. It must not block.
+    /// A callback that runs at the end of each loop iteration, after the peer's status is published. The callback may
+    /// be skipped for the first iteration and must not block.
     /// </summary>
     internal Action? TurnEnded { get; init; }
 
@@ -285,8 +286,8 @@ public sealed class PeerLoop : IAsyncDisposable
             _outgoing.Send(envelope);
         _outgoing.EndTurn();
         _storage.Begin(effects);
-        // Publish the status before the responses, so that a caller that has a response also sees its effect in the
-        // status.
+        // Publish the status before sending the responses. A caller that has received a response then also sees the
+        // effect of its request in the status.
         ReplicaStatus before = _status;
         _status = _replica.GetStatus();
         foreach ((CommandTicket ticket, long waitIndex) in effects.Queued)

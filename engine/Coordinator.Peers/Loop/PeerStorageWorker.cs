@@ -11,8 +11,8 @@ namespace Coordinator.Peers;
 /// Performs the database operations that a replica requests, and posts their results to the peer's inbox.
 /// </summary>
 /// <remarks>
-/// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Each operation ends
-/// by posting an input, even if that input stops the peer.
+/// Invariants: at most one write, one epoch read, one snapshot and one reactivation are in flight. Every operation
+/// posts a result to the inbox, even if that result stops the peer.
 /// </remarks>
 internal sealed class PeerStorageWorker(
     PeerKey key, PeerDatabase database, IDurabilityMarker? marker, string owner, Action<PeerInput> post, TimeProvider time,
@@ -113,8 +113,9 @@ internal sealed class PeerStorageWorker(
             try
             {
                 StorageMark held = marker is null ? record.Mark : await marker.WriteAsync(record, _stopping.Token);
-                // If the stored marker is ahead of this activation, report that conflict first. The replica starts to
-                // participate in its group as soon as it learns that the marker was written.
+                // If the stored marker records a later state than this activation has, report that conflict before
+                // reporting the marker write. The replica starts to participate in its group as soon as it learns that
+                // the marker was written.
                 if (record.Verdict is null && !record.Mark.Covers(held))
                     post(await ContradictedAsync(record.Mark, held));
                 post(new PeerInput.DurabilityMarkerRecorded(record.Mark));
@@ -133,12 +134,12 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// Determines why the durability marker is ahead of this activation: either another activation has taken over the
-    /// peer, or the database was rolled back.
+    /// Determines why the durability marker records a later state than this activation has. Either another activation
+    /// has taken over the peer, or the database was rolled back.
     /// </summary>
     /// <remarks>
-    /// An activation commits its epoch to the database before it writes the marker. A takeover is therefore recognized
-    /// by an epoch in the database that is higher than this activation's epoch and at least as high as the marker's.
+    /// An activation commits its epoch to the database before it writes the marker. After a takeover, the epoch in the
+    /// database is therefore higher than this activation's epoch and at least as high as the marker's epoch.
     /// </remarks>
     private async Task<PeerInput> ContradictedAsync(StorageMark own, StorageMark held)
     {
@@ -190,7 +191,8 @@ internal sealed class PeerStorageWorker(
     }
 
     /// <summary>
-    /// Converts an activation result to an input, or returns <see langword="null"/> if the activation must be retried.
+    /// Converts an activation result to an item for the peer's inbox, or returns <see langword="null"/> if the
+    /// activation must be retried.
     /// </summary>
     private PeerInput? Outcome(ActivationResult result)
     {

@@ -16,10 +16,11 @@ namespace Coordinator.Peers;
 /// were restored from a snapshot file (safety rule 19).
 /// </summary>
 /// <remarks>
-/// Invariants: no earlier fencing token, revision or epoch is reissued. All sessions, leases and locks end. Nothing is
-/// granted until all former holders must have detected the loss.
-/// <para><c>pg_upgrade</c> loses no data, so revisions and their history continue after it. Fencing tokens still jump
-/// ahead and locks still end, because the upgrade erases the evidence of any earlier failover or restore.</para>
+/// Invariants: no earlier fencing token, revision or epoch is reissued. All sessions, leases and locks end. No lock or
+/// lease is granted until all former holders have had enough time to detect the loss.
+/// <para><c>pg_upgrade</c> loses no data, so revision numbers and the key history are preserved after an upgrade.
+/// Fencing tokens still jump ahead and locks still end, because the upgrade erases the evidence of any earlier failover
+/// or restore.</para>
 /// </remarks>
 internal static class StorageRenewal
 {
@@ -27,8 +28,8 @@ internal static class StorageRenewal
     public const string Upgraded = "The server was upgraded with pg_upgrade.";
 
     /// <summary>
-    /// An upper bound on the number of log entries that the database can have lost. Log indexes start at the current
-    /// time in microseconds, so skipping this many indexes corresponds to less than one hour.
+    /// An upper bound on the number of log entries that the database can have lost. A new group's first log index is
+    /// the current time in microseconds. On that scale, skipping this many indexes equals less than one hour.
     /// </summary>
     private const long MaxLostEntries = 1_000_000_000;
 
@@ -36,8 +37,8 @@ internal static class StorageRenewal
     private const long MaxLostTerms = 1_000_000;
 
     /// <summary>
-    /// The minimum grace period after data loss, during which no locks are granted. A lost session or lease may have
-    /// had a longer TTL than any that remains in the database.
+    /// The minimum grace period after data loss. No locks are granted during the grace period. A minimum is needed
+    /// because a lost session or lease may have had a longer TTL than any TTL that remains in the database.
     /// </summary>
     private static readonly TimeSpan MinHoldBack = TimeSpan.FromMinutes(1);
 
@@ -57,8 +58,9 @@ internal static class StorageRenewal
     }
 
     /// <summary>
-    /// Returns whether <c>pg_upgrade</c> alone can explain the differences. It assigns a new system identifier, starts
-    /// at timeline 1 and keeps the rows. Before PostgreSQL 15, it also changes the database's OID.
+    /// Returns whether <c>pg_upgrade</c> alone can explain how the database has changed since the peer's last
+    /// activation. <c>pg_upgrade</c> assigns a new system identifier, starts at timeline 1 and keeps the rows. Before
+    /// PostgreSQL 15, the tool also changes the database's OID.
     /// </summary>
     public static bool MayBeUpgrade(LoadedPeer loaded, StorageEvidence evidence) =>
         evidence.File?.Moment is { System: not 0 } last && evidence.VerdictOn(loaded) is null
@@ -100,8 +102,8 @@ internal static class StorageRenewal
 
     /// <summary>
     /// Estimates the longest time for which a client can still use a lock that it held before the data loss. The TTLs
-    /// in the lost entries are unknown. Applications tend to reuse the same TTLs, so the estimate includes all
-    /// remaining entries, even those of sessions and leases that have ended.
+    /// in the lost log entries are unknown. Applications tend to reuse the same TTLs, so the estimate uses the TTLs in
+    /// all remaining log entries, including entries for sessions and leases that have ended.
     /// </summary>
     private static long LongestHoldUs(CoordinationState state, IReadOnlyList<Entry> entries)
     {

@@ -22,7 +22,8 @@ internal interface IPeerStorageLocation
     PeerDatabase Storage { get; }
 
     /// <summary>
-    /// Returns whether the peer already runs at this location and reports why it was added to the group.
+    /// Returns whether the peer is already running at this location and its status includes the reason why the peer was
+    /// added to the group.
     /// </summary>
     bool IsMade(PeerId peer);
 
@@ -43,7 +44,8 @@ internal interface IPeerStorageLocation
     Task AddAsync(Func<JoiningCluster?, Task> add, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Starts a stored peer if it is not running. The peer's status reports then state why it was added to the group.
+    /// Starts a stored peer if it is not running. From then on, the peer's status includes the reason why the peer was
+    /// added to the group.
     /// </summary>
     Task RunAsync(PeerAddition addition, CancellationToken cancellationToken);
 }

@@ -4,9 +4,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Tracks members that are permanently lost because their rows are missing or they are quarantined. Selects them for
-/// automatic replacement one at a time, after the configured delay. Only the leader's silo tracks lost members, so the
-/// delay starts again after a leadership change.
+/// Tracks group members that are permanently lost. A member is lost if its database rows are missing or if the member
+/// is quarantined. After the configured delay, this class selects lost members for automatic replacement, one at a
+/// time. Only the leader's silo tracks lost members, so the delay starts again after a leadership change.
 /// </summary>
 internal sealed class LostPeers(HostedGroup group, TimeProvider time)
 {

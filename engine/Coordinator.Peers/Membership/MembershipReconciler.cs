@@ -128,8 +128,8 @@ internal sealed class MembershipReconciler : IAsyncDisposable
 
     /// <summary>Performs the next step of a membership change on the leader.</summary>
     /// <returns>
-    /// <see langword="true"/> if work remains. This is the case while the group has a learner or a lost peer, because
-    /// the next step can become possible merely through the passage of time.
+    /// <see langword="true"/> if work remains. Work remains while the group has a learner or a lost peer, because the
+    /// next step may only be waiting for a delay to elapse.
     /// </returns>
     private async Task<bool> TakeStepAsync(ReplicaStatus leader, GroupView view)
     {

@@ -38,7 +38,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
             Replaces = request.Replaces,
         };
         ClusterAnswer? rejection = Rejection(request, membership, location);
-        // If this nonce has already created a peer, return that peer even if the request would be rejected now.
+        // If an earlier request with the same nonce has already created a peer, return that peer even if the request
+        // would be rejected now.
         PeerMade made = await group.Host.MakeAsync(
             location, rejection is null ? membership.NextPeerId : PeerId.None, purpose, cancellationToken);
         if (made.Error != ErrorCode.Ok)
@@ -53,8 +54,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
 
     /// <summary>
     /// Proposes adding a newly created peer to the group as a learner. If the proposal is rejected or lost, the peer's
-    /// rows remain. The peer is then proposed again later, unless its ID has been assigned to another peer, which
-    /// leaves the rows orphaned.
+    /// rows remain and the peer is proposed again later. If another peer has taken the same ID by then, the proposal is
+    /// not repeated and the rows are orphaned.
     /// </summary>
     public async Task<ClusterAnswer> ProposeAsync(PeerRecord peer, CancellationToken cancellationToken)
     {
@@ -76,8 +77,8 @@ internal sealed class PeerAdder(HostedGroup group, ILogger log)
     }
 
     /// <summary>
-    /// Returns the location where this nonce has already created a peer. Returns <see langword="null"/> if no silo
-    /// reports such a peer, although one may still be stored in a database.
+    /// Returns the location of the peer that an earlier request with the same nonce created. Returns
+    /// <see langword="null"/> if no silo reports such a peer. In that case, the peer might still exist in a database.
     /// </summary>
     private string? LocationOf(ByteString nonce, GroupMembership membership)
     {

@@ -71,8 +71,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
 
     private ClusterAnswer OfInstances(Func<InstanceTable, InstanceReports> ask)
     {
-        // Rollouts require this feature level. Below it, a silo that runs an older version could store a secret value
-        // of a rollout unencrypted.
+        // Settings rollouts require this feature level. At a lower level, a silo that runs an older version could store
+        // a rollout's secret value unencrypted.
         if (group.View().FeatureLevel < FeatureLevels.Releases)
             return Rejected(ErrorCode.MemberNotUpgraded);
         lock (_instances)
@@ -113,8 +113,8 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     }
 
     /// <summary>
-    /// Raises the group's feature level. Only an operator may request this, because the previous version cannot serve
-    /// the group afterward.
+    /// Raises the group's feature level. Only an operator may request this change, because the previous Coordinator
+    /// version cannot serve the group afterward.
     /// </summary>
     private async Task<ClusterAnswer> ConfirmAsync(int level, CancellationToken cancellationToken)
     {
@@ -148,7 +148,7 @@ internal sealed class PeerAdministrator(HostedGroup group, TimeProvider time, IL
     private async Task<ClusterAnswer> RemoveAsync(PeerId peer)
     {
         // Wait for any election to finish, so that the quorum check below always runs. That check detects a lost voter
-        // from its closed connection, which is sooner than Raft's timeout.
+        // as soon as the voter's connection closes, without waiting for a Raft timeout.
         if (await group.SettledLeaderAsync(_stopping.Token) is not { Membership.ConfState.Voters: var voters })
             return NoLeaderResponse(group);
         if (voters.Contains(peer) && voters.Where(voter => voter != peer).ToArray() is { Length: > 0 } rest && !group.View().WouldServe(rest))

@@ -22,7 +22,8 @@ internal sealed class PeerMaker(IPeerStorageLocation location, ILogger log)
 {
     /// <summary>Creates a peer. Must not be called concurrently.</summary>
     /// <param name="id">
-    /// The group's next peer ID, or <c>PeerId.None</c> to only look up the peer that the nonce has already created.
+    /// The group's next peer ID. Pass <c>PeerId.None</c> to create nothing and only look up the peer that an earlier
+    /// request with the same nonce created.
     /// </param>
     public async Task<PeerMade> MakeAsync(PeerId id, PeerPurpose purpose, CancellationToken cancellationToken)
     {

@@ -8,13 +8,14 @@ internal readonly record struct SiloLevel(string Silo, int Level);
 
 /// <summary>Checks whether the whole cluster is ready for a feature level upgrade (safety rule 25).</summary>
 /// <remarks>
-/// A group's leader checks only its own members, which is not enough for two reasons. A silo without a peer can be
-/// assigned one at any time. Also, the upgrade of one group cannot be undone if the upgrade of the next group fails.
+/// A group's leader checks only the members of that group, which is not enough for two reasons. First, a silo that
+/// hosts no peer can be assigned a peer at any time. Second, the upgrade of one group cannot be undone if the upgrade
+/// of the next group fails.
 /// </remarks>
 internal static class UpgradeReadiness
 {
-    // The feature level assumed for a server that reports none. Servers have reported their level since level 10, so
-    // this value must not change in later versions.
+    // The feature level assumed for a server that does not report its level. All servers that support level 10 or
+    // higher report their level, so this value must not change in later versions.
     private const int UnreportedLevel = FeatureLevels.HoldsApart;
 
     /// <summary>Returns the highest feature level to which an operator can currently upgrade this group.</summary>

@@ -5,7 +5,9 @@ using Coordinator.Replica.State;
 
 namespace Coordinator.Peers.Recovery;
 
-/// <summary>Replays a surviving peer's log on top of its snapshot, as its replica would.</summary>
+/// <summary>
+/// Replays a surviving peer's log on top of the peer's snapshot, in the same way as a running replica.
+/// </summary>
 internal sealed class LogReplay
 {
     private readonly Survivor _survivor;

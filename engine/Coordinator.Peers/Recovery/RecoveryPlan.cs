@@ -10,15 +10,16 @@ namespace Coordinator.Grains.Recovery;
 /// peer, called the best log.
 /// </summary>
 /// <remarks>
-/// Invariant: the best log contains every entry that any survivor knows to be committed. Among such logs, it is the one
-/// that Raft would elect.
-/// <para>An acknowledged entry is in the best log unless it, or the later-term entry that committed it, existed only on
-/// lost voters. Let C be the entry of the leader's own term whose quorum committed it. If a survivor's log contains C,
-/// that log's last term is at least C's term, and so is the last term of the best log. If the best log's last term is
-/// higher, its leader had C (leader completeness). If it is the same, both logs are prefixes of one leader's log, and
-/// the best log is the longer one.</para>
-/// <para>Comparing only the last term and index is not enough, because a log with a later last term can lack an entry
-/// that another survivor knows to be committed (Raft figure 8).</para>
+/// Invariant: the best log contains every entry that any survivor knows to be committed. If several logs qualify, the
+/// best log belongs to the peer that Raft would elect.
+/// <para>An acknowledged entry is missing from the best log only if that entry, or the later-term entry that committed
+/// it, existed only on lost voters. To see why, note that a leader commits an entry by replicating an entry C of the
+/// leader's own term to a quorum. If a survivor's log contains C, that log's last term is at least C's term. The best
+/// log's last term is then also at least C's term. If the best log's last term is higher than C's term, the leader of
+/// that term had C (leader completeness). If the terms are equal, both logs are prefixes of one leader's log, and the
+/// best log is the longer prefix.</para>
+/// <para>Comparing only the last term and index is not enough. A log with a later last term can lack an entry that
+/// another survivor knows to be committed (Raft figure 8).</para>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RecoveryPlan
@@ -115,8 +116,8 @@ public sealed record RecoveryPlan
 
     /// <summary>Determines the lost voters and whether a quorum remains.</summary>
     /// <param name="memberships">
-    /// The two memberships that may have been in effect when the group failed. The group has a quorum only if it has
-    /// one in both.
+    /// The two memberships that may have been in effect when the group failed. The survivors must form a quorum in both
+    /// memberships.
     /// </param>
     private static RecoveryPlan Judge(GroupMembership[] memberships, RecoveryPlan plan)
     {

@@ -17,9 +17,9 @@ public sealed record Survivor(string Source, Guid ClusterId, LoadedPeer Stored)
     public PeerKey Key => Stored.Key;
 
     /// <summary>
-    /// A description of the evidence that the peer's database was rolled back, or <see langword="null"/> if there is
-    /// none. Such a peer must not vote again and does not count toward a quorum, but the recovery can still use its
-    /// log.
+    /// A description of the evidence that the peer's database was rolled back, or <see langword="null"/> if there is no
+    /// such evidence. A rolled-back peer must not vote again and does not count toward a quorum, but the recovery can
+    /// still use the peer's log.
     /// </summary>
     public string? WentBack { get; init; }
 
@@ -82,7 +82,8 @@ public sealed record SurvivingDatabase(
     };
 
     /// <summary>
-    /// Returns a copy in which the survivors are checked for rollback against the silo's durability marker files.
+    /// Checks each surviving peer for a database rollback by using the silo's durability marker files. Returns a copy
+    /// of this object that includes the results.
     /// </summary>
     public SurvivingDatabase ComparedWith(string witnessFolder) => this with
     {

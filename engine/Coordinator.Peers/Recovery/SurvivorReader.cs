@@ -15,7 +15,7 @@ namespace Coordinator.Grains.Recovery;
 public static class SurvivorReader
 {
     /// <summary>How long PostgreSQL may still list the connections of a silo that has just stopped.</summary>
-    private static readonly TimeSpan FinalReportTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan DisconnectPollInterval = TimeSpan.FromMilliseconds(20);
 
@@ -79,8 +79,8 @@ public static class SurvivorReader
             }
             catch (Exception e) when ((damage = DescribeDamage(e)) is not null)
             {
-                // None of the peer's data is usable. The exception filter has captured the description, and the peer is
-                // recorded as corrupt below.
+                // None of the peer's data is usable. The exception filter has already saved the error description. The
+                // code below records the peer as corrupt.
             }
             if (damage is null)
                 continue;
@@ -92,8 +92,8 @@ public static class SurvivorReader
 
     /// <summary>
     /// Begins a read-only transaction that lasts until the connection closes. The transaction forces primary key scans.
-    /// A corrupt page then fails only the queries that need one of its rows, and those queries still return all
-    /// preceding rows.
+    /// A corrupt database page then affects only the queries that need a row on that page. Those queries still return
+    /// all rows that precede the corrupt page.
     /// </summary>
     private static async Task BeginAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
@@ -191,7 +191,7 @@ public static class SurvivorReader
         long began = Stopwatch.GetTimestamp();
         while (await command.ExecuteScalarAsync(cancellationToken) is long and > 0 and var others)
         {
-            if (Stopwatch.GetElapsedTime(began) > FinalReportTimeout)
+            if (Stopwatch.GetElapsedTime(began) > CloseTimeout)
             {
                 throw new RecoveryException(
                     $"{source} is in use by {others} other connections. Stop its Coordinator server and close all other connections to the database.");

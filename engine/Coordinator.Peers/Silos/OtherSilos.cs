@@ -8,12 +8,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Stores the latest status that each other silo has reported about itself and about its peers of one group. This type
-/// is thread-safe.
+/// Stores the latest status report from each of the other silos. A report describes the silo and the silo's peers in
+/// one Raft group. This type is thread-safe.
 /// </summary>
 /// <remarks>Invariant: a silo's report is discarded when the connection to that silo closes.</remarks>
 /// <param name="siloOf">
-/// Returns the silo of a member. If <see langword="null"/>, the silo named in the membership is used.
+/// Returns the silo of a member. If this parameter is <see langword="null"/>, the silo named in the membership is used.
 /// </param>
 internal sealed class OtherSilos(
     string own, IReadOnlyList<ClusterMember> members, int group, ClusterTransport transport,
@@ -112,7 +112,7 @@ internal sealed class OtherSilos(
             foreach (GroupFact fact in FactsOf(silo))
             {
                 // Use only reports in which a peer names itself as the leader. Followers learn of a new leader slightly
-                // later.
+                // later than the leader does.
                 if (fact.LeaderPeerId == fact.PeerId && fact.Term > best.Term)
                     best = (fact.Term, silo);
             }

@@ -31,8 +31,8 @@ public sealed partial class SiloGroup
     TimeSpan? IPeerHost.ReplaceLostAfter => Others is null ? TimeSpan.Zero : Options.ReplaceLostPeersAfter;
 
     /// <summary>
-    /// Returns whether a local peer is still starting. Peers that will never run again are ignored, because this silo
-    /// then forwards requests to the other silos.
+    /// Returns whether a local peer is still starting. Local peers that will never run again are ignored, because this
+    /// silo forwards their requests to the other silos.
     /// </summary>
     bool IPeerHost.AwaitsPeers(GroupView view) => !AllRun || Peers.Any(peer => peer.Status is
     { Service: ServiceState.Comparing or ServiceState.Suspended } or { Service: ServiceState.Running, Leader.IsNone: true } or { IsCatchingUp: true });
@@ -110,8 +110,8 @@ public sealed partial class SiloGroup
     }
 
     /// <summary>
-    /// Returns whether a peer for which no silo reports a status is missing. It is missing if its silo has already
-    /// started every peer in its database.
+    /// Determines whether a peer without a status report is missing. The peer is missing if its silo has already
+    /// started all peers in the silo's database.
     /// </summary>
     ValueTask<bool?> IPeerHost.IsMissingAsync(PeerRecord peer, CancellationToken cancellationToken) =>
         ValueTask.FromResult<bool?>(peer.Silo == Options.SiloId || Others is null || Others.RunsAll(peer.Silo));
@@ -119,7 +119,7 @@ public sealed partial class SiloGroup
     AbsentPeer IPeerHost.DescribeAbsent(MemberFact member)
     {
         string silo = member.Silo;
-        // Only a voter can be described as lost. A learner without a status report has probably just been created.
+        // Only a voter is reported as lost. A learner without a status report has probably just been created.
         if (member.Voter && (silo == Options.SiloId || Others is null ? AllRun : Others.RunsAll(silo)))
         {
             return AbsentPeer.Lost(Others is null
@@ -166,8 +166,7 @@ public sealed partial class SiloGroup
             return PeerMaker.Rejected(ErrorCode.SiloUnreachable, $"Server {Options.SiloId} is still starting or belongs to another cluster.");
         if (request.Purpose is not { Nonce.Length: CommandRules.NonceBytes })
             return PeerMaker.Rejected(ErrorCode.InvalidRequest, "The request does not specify the purpose of the peer.");
-        // Use a timeout to avoid a deadlock between two silos that both believe that they host the leader and call each
-        // other.
+        // Use a timeout to avoid a deadlock. Two silos can each believe that they host the leader and call each other.
         if (!await Hosted.Changing.WaitAsync(Options.LeaderTimeout, cancellationToken))
             return PeerMaker.Rejected(ErrorCode.PeerChangeInProgress);
         try

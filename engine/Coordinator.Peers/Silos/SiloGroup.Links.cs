@@ -37,8 +37,10 @@ public sealed partial class SiloGroup
         peer.TryPost(envelope);
     }
 
-    /// <summary>Records a silo's report.</summary>
-    /// <param name="own">The silo's peers of this group, or <see langword="null"/> if they are unchanged.</param>
+    /// <summary>Records the status report of another silo.</summary>
+    /// <param name="own">
+    /// The status of that silo's peers in this group, or <see langword="null"/> if the status is unchanged.
+    /// </param>
     internal void FactsReceived(string silo, SiloFacts facts, GroupFact[]? own)
     {
         Others!.Update(silo, facts, own);

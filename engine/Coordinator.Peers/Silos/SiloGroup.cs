@@ -10,11 +10,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Coordinator.Grains;
 
-/// <summary>One group in a silo of a cluster, or in the embedded host, which runs all peers of the group.</summary>
+/// <summary>
+/// One Raft group as hosted by a cluster silo or by the embedded host. The embedded host runs all peers of the group.
+/// </summary>
 /// <remarks>
 /// Invariants: a peer runs only after its activation has committed (safety rule 2). In a cluster, a majority of silos
-/// must also have accepted this process as the owner of its silo ID, unless the leader's silo has requested the peer
-/// (safety rule 27).
+/// must also have accepted this process as the owner of its silo ID. That acceptance is not required if the leader's
+/// silo requested the peer's creation (safety rule 27).
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
@@ -103,7 +105,7 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
         };
         _peers.TryAdd(key.Peer, peer);
         AttachPeers();
-        // Delay the first election only after the peer is attached. Only attached peers are notified if the silo of the
+        // Attach the peer before delaying its first election. Only attached peers are notified if the silo of the
         // designated first candidate fails.
         DeferFirstElection(peer);
     }
@@ -146,8 +148,8 @@ public sealed partial class SiloGroup : IPeerHost, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the silo that hosts the message's receiver, according to the sender's membership list. A new peer has no
-    /// membership list yet, so the status reports of the other silos are the fallback.
+    /// Returns the silo that hosts the message's receiver, according to the sender's membership list. If the sender is
+    /// a new peer without a membership list, the status reports of the other silos are used instead.
     /// </summary>
     private string? SiloOf(Envelope envelope) =>
         Find(envelope.From)?.Status.Membership.Find(envelope.To)?.Silo ?? Others?.SiloOf(envelope.To);

@@ -8,8 +8,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Options that control how a silo runs its peers. The embedded host runs all peers, and a cluster silo runs only its
-/// own.
+/// Options that control how a silo runs its peers. The embedded host runs all peers of each group. A cluster silo runs
+/// only the peers in its own database.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record SiloGroupOptions
@@ -68,8 +68,9 @@ public sealed record SiloGroupOptions
     public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long the peers of a new group wait for the designated first candidate to start the election, as long as its
-    /// silo is reachable. The value covers the difference in startup time between silos that start together.
+    /// How long the peers of a new group wait for the designated first candidate to start the election. They wait only
+    /// while the candidate's silo is reachable. The value covers the difference in startup time between silos that
+    /// start together.
     /// </summary>
     public TimeSpan FirstTurn
     {

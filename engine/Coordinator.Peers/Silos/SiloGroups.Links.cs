@@ -136,7 +136,7 @@ public sealed partial class SiloGroups
     {
         ArgumentNullException.ThrowIfNull(request);
         if (request.RequestCase == ForwardedRequest.RequestOneofCase.Bootstrap)
-            return new ForwardedAnswer { Bootstrap = Founding!.Response(), Last = true };
+            return new ForwardedAnswer { Bootstrap = Founding!.Respond(), Last = true };
         if (Find(request.Group) is { } group)
             return await group.RespondAsync(request, abandoned);
         return ForwardedAnswers.Failed(ErrorCode.InvalidRequest, $"Group {request.Group} does not exist.");

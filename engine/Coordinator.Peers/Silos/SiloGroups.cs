@@ -137,8 +137,8 @@ public sealed partial class SiloGroups : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        // Only the embedded host commits the log time here. A cluster silo has already done so before it transferred
-        // leadership.
+        // Only the embedded host writes the current time to the replicated log here. A cluster silo already wrote the
+        // time before it transferred leadership.
         if (_transport is null)
             await Task.WhenAll(Groups.Select(group => group.Hosted.RecordTimeAsync(Options.HandOverTimeout)));
         await Hosted.DisposeAsync();

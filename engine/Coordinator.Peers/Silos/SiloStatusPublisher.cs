@@ -36,8 +36,8 @@ internal sealed class SiloStatusPublisher(SiloGroups silo, Action<SiloFacts> sen
     }
 
     /// <summary>
-    /// Publishes the status immediately. Use this method when another silo is waiting for it or the change does not
-    /// concern a group.
+    /// Publishes the status immediately. Use this method when another silo is waiting for the status, or when the
+    /// change is not specific to a group.
     /// </summary>
     public void PublishNow() => Publish();
 

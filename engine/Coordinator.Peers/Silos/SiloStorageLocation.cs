@@ -7,10 +7,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Peers;
 
-/// <summary>This silo's own database as a location for new peers.</summary>
+/// <summary>Represents this silo's own database as a storage location for new peers.</summary>
 /// <remarks>
-/// Invariant: in a cluster, the database stores only one peer per group, apart from a peer that is being replaced or
-/// has left.
+/// Invariant: in a cluster, the database stores only one peer per group, not counting peers that are being replaced or
+/// have left the group.
 /// </remarks>
 internal sealed class SiloStorageLocation(SiloGroup group) : IPeerStorageLocation
 {

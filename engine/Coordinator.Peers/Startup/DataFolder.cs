@@ -40,7 +40,7 @@ internal sealed class DataFolder : IDisposable
 
     /// <summary>
     /// Returns the data folder to use in a container. Earlier images stored the data next to the executable instead of
-    /// in the volume, so existing data there is still used.
+    /// in the volume. That old folder is returned if it has been used and the volume has not.
     /// </summary>
     /// <param name="path">The data folder of the current image.</param>
     public static string InContainer(string path, string programFolder)
@@ -50,8 +50,9 @@ internal sealed class DataFolder : IDisposable
     }
 
     /// <summary>
-    /// Opens a data folder for an additional silo on the machine whose first silo uses <paramref name="first"/>. It
-    /// takes the first folder that is not locked, so that a restarted silo gets its previous folder again.
+    /// Opens a data folder for an additional silo on this machine. <paramref name="first"/> is the data folder of the
+    /// machine's first silo. The method takes the lowest-numbered folder that is not locked, so that a restarted silo
+    /// gets its previous folder again.
     /// </summary>
     /// <returns>The folder and the number of the silo on this machine, starting at 2.</returns>
     public static (DataFolder Folder, int Number) OpenBeside(string first)

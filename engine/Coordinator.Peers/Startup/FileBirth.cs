@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace Coordinator.Peers.Startup;
 
 /// <summary>
-/// Reads identifying attributes that a file gets at creation and that a copy does not preserve, even if it preserves
-/// timestamps. .NET does not expose them on Linux.
+/// Reads the attributes that distinguish a file from its copies, even from copies that preserve timestamps. These
+/// attributes are assigned when the file is created. .NET does not expose them on Linux.
 /// </summary>
 internal static class FileBirth
 {

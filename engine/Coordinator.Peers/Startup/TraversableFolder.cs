@@ -21,8 +21,8 @@ internal static class TraversableFolder
             return;
         }
 
-        // Set the permissions when the folder is created, in case the process exits right afterward. Then set them
-        // again, because a strict umask may have removed some of them.
+        // Set the permissions when the folder is created, in case the process exits right afterward. Then set the
+        // permissions again, because a strict umask may have cleared some permission bits.
         const UnixFileMode traversable = own | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
         Directory.CreateDirectory(path, traversable);
         File.SetUnixFileMode(path, traversable);

@@ -4,8 +4,9 @@ using Coordinator.Raft;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// The number of PostgreSQL servers that can currently be lost, with all their data, without losing acknowledged
-/// writes. Two voters on the same PostgreSQL server are lost together, even if they run in different silos.
+/// The number of PostgreSQL servers that the group can currently lose, including their data, without losing
+/// acknowledged writes. Two voters on the same PostgreSQL server are lost together, even if they run in different
+/// silos.
 /// </summary>
 /// <param name="Because">A human-readable explanation of the number.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -53,8 +53,8 @@ internal static class GroupDescriptions
     {
         (int voters, int caughtUp) = view.Voters();
         IEnumerable<PeerStatus> members = view.Members.Select(member => Of(member, view, others, absent));
-        // Also list peers that are not members because they are joining or leaving. Until the membership is known, this
-        // applies to all peers.
+        // Also list peers that are joining or leaving and are therefore not members. Until the membership is known, all
+        // peers are listed this way.
         IEnumerable<PeerStatus> more = view.Facts
             .Where(fact => !view.Members.Any(member => view.FactOf(member) == fact))
             .Select(fact => From(fact) with { Silo = others?.SiloOrOwn(PeerStatusReport.IdOf(fact)) });

@@ -161,11 +161,11 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         return Takeover.Rejected(new ActivationResult.Superseded(epoch));
     }
 
-    // The row lock makes this update wait for an earlier write that is still running. An earlier write that has not
-    // started yet fails, because it finds a different epoch (safety rule 4). If an earlier reactivation attempt
-    // succeeded but its response was lost, the row contains that attempt's activation ID, which proves that no other
-    // activation has taken over. The epoch alone cannot prove this, because another activation can have the same epoch
-    // after a database rollback.
+    // If an earlier write is still running, the row lock makes this update wait for that write. If an earlier write has
+    // not started yet, that write will fail because the epoch has changed (safety rule 4). An earlier reactivation
+    // attempt may have succeeded although its response was lost. In that case, the row contains the attempt's
+    // activation ID, which proves that no other activation has taken over. The epoch alone is no proof, because another
+    // activation can have the same epoch after a database rollback.
     private static async Task<Takeover?> TryReclaimAsync(
         NpgsqlConnection connection, PeerKey key, long epoch, long acknowledgedWriteSeq, string owner, Attempt attempt)
     {
@@ -242,9 +242,11 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
     }
 
     /// <summary>One reactivation attempt.</summary>
-    /// <param name="Earlier">The IDs of earlier attempts from the same epoch whose responses were lost.</param>
+    /// <param name="Earlier">
+    /// The IDs of earlier attempts that started from the same epoch and received no response.
+    /// </param>
     /// <param name="From">
-    /// The ID of the activation that owned the epoch, or <see langword="null"/> if it is unknown.
+    /// The ID of the activation that owned that epoch, or <see langword="null"/> if the ID is unknown.
     /// </param>
     private sealed record Attempt(Guid Activation, Guid[] Earlier, Guid? From);
 

@@ -5,9 +5,9 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// The fast path for the most common write, which uses one small statement per peer. The statement stores the Raft hard
-/// state and appends entries to the log. Under load, it also records how far the storage of the other peers has
-/// progressed. It costs PostgreSQL a third as much as the general <see cref="WriteStatement"/> and performs the same
+/// The fast path for the most common write. It uses one small statement per peer, which stores the Raft hard state and
+/// appends entries to the log. Under load, the statement also records the storage progress of the other peers. The
+/// statement costs PostgreSQL a third as much as the general <see cref="WriteStatement"/> and performs the same
 /// ownership check (safety rule 3).
 /// </summary>
 /// <remarks>
@@ -24,8 +24,9 @@ internal sealed class AppendCommands(NpgsqlConnection connection, bool hasBatche
     /// </summary>
     public const int MaxPeers = 3;
 
-    // The statement skips a row that another transaction has locked instead of waiting for it. It only appends, so it
-    // deletes nothing: the log has no entries beyond last_index, and the new entries are above the stored commit index.
+    // If another transaction has locked the row, the statement skips the row instead of waiting. The statement never
+    // needs to delete entries, because the log has no entries beyond last_index and the new entries are above the
+    // stored commit index.
     private const string Fence =
         """
         /* write */ WITH locked AS MATERIALIZED (

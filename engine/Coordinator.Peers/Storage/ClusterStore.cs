@@ -75,7 +75,9 @@ internal static class ClusterStore
         await command.ExecuteNonQueryAsync();
     }
 
-    /// <summary>Returns whether the database has peers and none of them has seen a term after the first.</summary>
+    /// <summary>
+    /// Returns whether the database has at least one peer and no peer has advanced beyond the initial Raft term.
+    /// </summary>
     public static async Task<bool> IsUntouchedAsync(NpgsqlConnection connection, Term first)
     {
         await using var command = new NpgsqlCommand(

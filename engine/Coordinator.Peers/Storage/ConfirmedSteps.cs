@@ -5,18 +5,18 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Applies the schema migrations that require a feature level, once a peer at that level has been loaded (safety rule
-/// 25).
+/// Applies the schema migrations that require a certain feature level. Each migration runs after a peer at that level
+/// has been loaded (safety rule 25).
 /// </summary>
 /// <remarks>
 /// Invariant: a failed migration never prevents a peer from starting. The previous schema still works, and a later
-/// activation retries.
+/// activation retries the migration.
 /// </remarks>
 internal sealed class ConfirmedSteps(DatabaseConnections connections, int version, ILogger log)
 {
     /// <summary>
-    /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. That is too
-    /// expensive to repeat for each of thousands of activations while one peer blocks the migration.
+    /// The minimum time between migration attempts. Each attempt reads the feature level of every peer. Without this
+    /// delay, thousands of activations would each repeat that expensive read while one peer blocks the migration.
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMinutes(1);
 
@@ -43,8 +43,8 @@ internal sealed class ConfirmedSteps(DatabaseConnections connections, int versio
     }
 
     /// <summary>
-    /// Returns the feature level in the peer's snapshot, or 0 if it cannot be read. The code that parses the full
-    /// snapshot reports the error.
+    /// Returns the feature level in the peer's snapshot, or 0 if the snapshot cannot be read. The read error is
+    /// reported later, when the full snapshot is parsed.
     /// </summary>
     private static int LevelOf(LoadedPeer peer)
     {

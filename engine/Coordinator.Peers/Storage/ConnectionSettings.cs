@@ -4,8 +4,8 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Builds the effective connection string. It starts from the configured one and adds the settings that make every
-/// commit durable (safety rule 7).
+/// Builds the effective connection string by extending the configured connection string with the settings that make
+/// every commit durable (safety rule 7).
 /// </summary>
 /// <remarks>
 /// Invariants: no role, database or caller setting overrides these settings. No statement is ever canceled at the
@@ -101,11 +101,12 @@ internal static class ConnectionSettings
 
     /// <summary>
     /// Creates a data source. If the connection string lists several hosts, the data source connects to the writable
-    /// one. Type loading is disabled, because only built-in types are used and loading them costs PostgreSQL as much as
-    /// opening the connection.
+    /// host. Npgsql's type loading is disabled, because only built-in types are used and type loading costs PostgreSQL
+    /// as much as opening the connection.
     /// </summary>
     /// <param name="application">
-    /// The data source whose credentials to use, or <see langword="null"/> to use those in the connection string.
+    /// The data source whose credentials are used, or <see langword="null"/> to use the credentials in the connection
+    /// string.
     /// </param>
     /// <param name="initialize">An optional initializer that runs on each new connection.</param>
     public static NpgsqlDataSource Source(

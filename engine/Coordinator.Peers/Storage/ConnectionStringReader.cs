@@ -79,8 +79,8 @@ public static class ConnectionStringReader
         }
     }
 
-    // The host, database and user name appear in logs and messages. Reject any of them that looks as if a missing
-    // separator has merged a password into it.
+    // The host, database and user name appear in logs and messages. Reject these values if they seem to contain a
+    // password, which can happen when a separator is missing.
     private static void CheckLoggedValues(NpgsqlConnectionStringBuilder settings)
     {
         foreach ((string name, string? value) in new[]

@@ -6,8 +6,8 @@ namespace Coordinator.Peers.Storage;
 
 /// <summary>The connection pool of one database.</summary>
 /// <remarks>
-/// Invariants: the settings of every connection were verified when it was opened (safety rule 7). No connection is
-/// handed out while the last health check rejects the server.
+/// Invariants: the settings of every connection were verified when the connection was opened (safety rule 7). The pool
+/// provides no connections if the last health check found that the server does not meet the requirements.
 /// </remarks>
 internal sealed class DatabaseConnections : IAsyncDisposable
 {
@@ -56,8 +56,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     /// <summary>
-    /// A counter that each <see cref="Discard"/> increments. A caller that keeps a connection reads the value before it
-    /// connects, and reconnects when the value has changed.
+    /// A counter that is incremented by each call to <see cref="Discard"/>. A caller with a long-lived connection reads
+    /// the counter before connecting, and reconnects when the counter has changed.
     /// </summary>
     public int Generation => Volatile.Read(ref _generation);
 
@@ -83,7 +83,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stores the latest server warning that does not affect a commit, so that the health check can log it.
+    /// Stores the latest server warning so that the health check can log it. This method is used only for warnings that
+    /// do not affect a commit.
     /// </summary>
     public void KeepWarning(PostgresNotice warning) => _warning = warning;
 
@@ -179,8 +180,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
             throw Rejected(rejections);
         }
 
-        // Disable the session and transaction timeouts. If they are set on the role or database, they would close the
-        // connections of an idle group. Not every PostgreSQL version has both settings.
+        // Disable the session and transaction timeouts. If these timeouts are set on the role or database, PostgreSQL
+        // would close the connections of an idle Raft group. Not every PostgreSQL version has both settings.
         await using var timeouts = new NpgsqlCommand(
             """
             SELECT count(set_config(name, '0', false)) FROM (VALUES ('idle_session_timeout'), ('transaction_timeout')) AS known (name)

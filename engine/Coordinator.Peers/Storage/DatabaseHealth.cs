@@ -34,7 +34,8 @@ public sealed record DatabaseHealth(
     public TimeSpan? ClockOffset { get; init; }
 
     /// <summary>
-    /// The PostgreSQL system identifier, or 0 if it is not known yet. Databases with the same identifier fail together.
+    /// The PostgreSQL system identifier, or 0 if it is not known yet. Databases with the same identifier are on the
+    /// same server and therefore fail together.
     /// </summary>
     public long System { get; init; }
 }

@@ -6,14 +6,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// A human-readable file on the silo's machine that records how far one peer's storage has progressed. This durability
-/// marker reveals a database rollback (safety rule 4).
+/// A durability marker that is stored as a human-readable file on the silo's machine. The marker records the latest
+/// storage position of one peer, so that a database rollback can be detected (safety rule 4).
 /// </summary>
 /// <remarks>
-/// Invariants: when <see cref="WriteAsync"/> completes, the file is complete and durable, because a new file is flushed
-/// and renamed, and the directory is then flushed. The recorded position never moves backward, and a recorded finding
-/// of data loss is never overwritten. This matters because silos on one machine can share the directory, and a silo
-/// that no longer owns the peer can write late.
+/// Invariants: when <see cref="WriteAsync"/> completes, the file is complete and durable. The method flushes a new
+/// file, renames it, and then flushes the directory. The recorded position never moves backward, and a recorded report
+/// of data loss is never overwritten. These guarantees are needed because silos on one machine can share the directory,
+/// and a silo might still write the marker after it has lost ownership of the peer.
 /// </remarks>
 internal sealed class DurabilityMarkerFile : IDurabilityMarker
 {
@@ -39,8 +39,10 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
 
     public static string PathOf(string folder, Guid storageId) => Path.Combine(folder, storageId.ToString("D"));
 
-    /// <summary>Reads the marker, or returns <see langword="null"/> if the file does not exist.</summary>
-    /// <exception cref="CorruptRowException">The file is corrupt, so evidence may have been lost.</exception>
+    /// <summary>Reads the durability marker, or returns <see langword="null"/> if the file does not exist.</summary>
+    /// <exception cref="CorruptRowException">
+    /// The file is corrupt, so a record of data loss might be missing.
+    /// </exception>
     public StorageWitness? Read()
     {
         if (!File.Exists(_path))
@@ -65,8 +67,8 @@ internal sealed class DurabilityMarkerFile : IDurabilityMarker
     public Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken) => Task.Run(Read, cancellationToken);
 
     /// <summary>
-    /// Creates the marker with the lowest possible storage position, so that a position that an activation has already
-    /// recorded is kept.
+    /// Creates the durability marker with the lowest possible storage position. If an activation has already recorded a
+    /// position, that position is therefore kept.
     /// </summary>
     public Task PrepareAsync(DatabaseMoment moment, CancellationToken cancellationToken) =>
         WriteAsync(new StorageWitness(new StorageMark(_storageId, 0, 0), moment), cancellationToken);

@@ -129,7 +129,8 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
         }
     }
 
-    // A standby or a read-only database may be behind the database that accepts writes, so its epochs prove nothing.
+    // Reads the epochs, but rejects the result if it comes from a standby or a read-only database. Such a database
+    // might lag behind the writable database, so its epochs might be outdated.
     private async Task<EpochReading?> SelectAsync(NpgsqlCommand command)
     {
         var epochs = new Dictionary<PeerKey, long>();

@@ -49,8 +49,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        // Run the first check immediately. Opening the database verified the settings but did not look for old
-        // snapshots.
+        // Run the first health check immediately. The server settings were verified when the database was opened, but
+        // the age of MVCC snapshots was not checked.
         using var timer = new PeriodicTimer(_options.CheckInterval, _connections.Time);
         try
         {
@@ -162,8 +162,8 @@ internal sealed class HealthMonitor : IAsyncDisposable
     private void Apply(DatabaseHealth found)
     {
         DatabaseHealth before = _health;
-        // Update the connection pool before publishing the health. A caller that sees the new health then finds that
-        // writes are already rejected or accepted accordingly.
+        // Update the connection pool before publishing the health status. When a caller sees the new status, the pool
+        // then already accepts or rejects writes accordingly.
         _connections.Rejections = found.Refusals;
         _health = found;
         bool rejectionsDiffer = !found.Refusals.SequenceEqual(before.Refusals);

@@ -4,14 +4,17 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// A durability marker, which records the progress of one peer's storage outside its database (safety rule 4). It is a
-/// file on the silo's machine or, if peers move between silos, a row that all silos can reach.
+/// A durability marker, which records the latest storage position of one peer outside the peer's database (safety rule
+/// 4). The marker is a file on the silo's machine. If peers can move between silos, the marker is instead a database
+/// row that all silos can reach.
 /// </summary>
-/// <remarks>Invariant: when a write completes, the marker is durable and has not moved backward.</remarks>
+/// <remarks>Invariant: when a write completes, the marker is durable and its position has not moved backward.</remarks>
 internal interface IDurabilityMarker
 {
-    /// <summary>Reads the marker, or returns <see langword="null"/> if it does not exist.</summary>
-    /// <exception cref="CorruptRowException">The marker is corrupt, so evidence may have been lost.</exception>
+    /// <summary>Reads the durability marker, or returns <see langword="null"/> if it does not exist.</summary>
+    /// <exception cref="CorruptRowException">
+    /// The marker is corrupt, so a record of data loss might be missing.
+    /// </exception>
     Task<StorageWitness?> ReadAsync(CancellationToken cancellationToken);
 
     /// <summary>Creates the marker before any data of the peer is stored. An existing marker is kept.</summary>

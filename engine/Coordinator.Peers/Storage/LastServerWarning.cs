@@ -3,9 +3,10 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Records the last warning on a connection that says that PostgreSQL stopped waiting for a synchronous standby. After
-/// such a warning, the commit counts as unconfirmed (safety rule 7). Other warnings, such as those about transaction ID
-/// wraparound, are passed to the health check for logging. Notices of lower severity are not requested.
+/// Detects warnings that PostgreSQL stopped waiting for a synchronous standby, and records the last such warning on a
+/// connection. After such a warning, the commit counts as unconfirmed (safety rule 7). Other warnings, such as those
+/// about transaction ID wraparound, are passed to the health check for logging. Notices of lower severity are not
+/// requested.
 /// </summary>
 internal sealed class LastServerWarning
 {
@@ -28,7 +29,8 @@ internal sealed class LastServerWarning
     public void Clear() => Last = null;
 
     /// <summary>
-    /// Returns whether the warning concerns the commit. A warning without a source file is assumed to concern it.
+    /// Returns whether the warning affects the commit. A warning that names no PostgreSQL source file is assumed to
+    /// affect the commit.
     /// </summary>
     private static bool ConcernsCommit(PostgresNotice notice) =>
         string.IsNullOrEmpty(notice.File) || notice.File.EndsWith(WaitForStandby, StringComparison.Ordinal);

@@ -8,8 +8,8 @@ internal sealed class LastStoredEntries
     private readonly Dictionary<PeerKey, Tail> _tails = [];
 
     /// <summary>
-    /// Returns the last log index after <paramref name="write"/> if the write is a plain append and this instance saw
-    /// the preceding write. Otherwise, returns <see langword="null"/>. A plain append stores no snapshot and does not
+    /// Returns the last log index after <paramref name="write"/>. Returns <see langword="null"/> if the write is not a
+    /// plain append or this object has not recorded the preceding write. A plain append stores no snapshot and does not
     /// replace or compact any entries.
     /// </summary>
     public long? AfterAppend(PeerWrite write)
@@ -21,7 +21,7 @@ internal sealed class LastStoredEntries
             : null;
     }
 
-    /// <summary>Returns whether this instance saw the write that precedes <paramref name="write"/>.</summary>
+    /// <summary>Returns whether this object has recorded the write that precedes <paramref name="write"/>.</summary>
     public bool Knows(PeerWrite write) => Before(write) is not null;
 
     /// <summary>
@@ -56,7 +56,8 @@ internal sealed class LastStoredEntries
     }
 
     /// <summary>
-    /// Returns the state after the preceding write, or <see langword="null"/> if this instance did not see that write.
+    /// Returns the range of the stored log after the preceding write, or <see langword="null"/> if this object has not
+    /// recorded that write.
     /// </summary>
     private Tail? Before(PeerWrite write) =>
         _tails.TryGetValue(write.Key, out Tail tail) && tail.Epoch == write.Epoch && tail.WriteSeq == write.WriteSeq - 1 ? tail : null;

@@ -20,8 +20,8 @@ namespace Coordinator.Peers.Storage;
 internal readonly record struct LogBatch(long FirstIndex, long LastIndex, byte[] Bytes)
 {
     /// <summary>
-    /// The maximum number of entries per row. This limit is part of the stored format, because log compaction searches
-    /// only this many indexes ahead for the row that it must truncate.
+    /// The maximum number of log entries per row. This limit is part of the stored format, because log compaction
+    /// searches at most this many indexes ahead to find the row to truncate.
     /// </summary>
     public const int MaxEntries = 256;
 

@@ -11,8 +11,8 @@ namespace Coordinator.Peers.Storage;
 /// </remarks>
 internal static class LogReader
 {
-    /// <summary>Reads and verifies a peer's entries from one of the log tables.</summary>
-    /// <param name="after">The index through which entries are skipped.</param>
+    /// <summary>Reads and verifies a peer's entries from the <c>log</c> table.</summary>
+    /// <param name="after">Only entries with a higher index are read.</param>
     /// <exception cref="CorruptRowException">A row is corrupt.</exception>
     public static async Task ReadSingleAsync(NpgsqlConnection connection, PeerKey key, long after, List<Entry> entries)
     {
@@ -89,8 +89,8 @@ internal static class LogReader
         ? entry
         : throw new CorruptRowException($"table {table}, peer {key}, index {entry.Index}: checksum mismatch");
 
-    // The log must extend from the snapshot, or earlier, to the last index in the peer's row. This check detects
-    // entries that were lost at either end.
+    // Verifies that no entries are missing at either end of the log. The log must start no later than the first index
+    // after the snapshot, and must end at the last index that the peer's row records.
     private static void VerifyEnds(PeerRow row, List<Entry> entries)
     {
         long first = entries.Count > 0 ? entries[0].Index : row.Snapshot.Index + 1;

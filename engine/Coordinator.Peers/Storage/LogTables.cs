@@ -13,8 +13,8 @@ namespace Coordinator.Peers.Storage;
 internal static class LogTables
 {
     /// <summary>
-    /// An upper bound on the size of one peer's log. It exceeds what a leader retains for a follower that is catching
-    /// up, including page overhead.
+    /// An upper bound on the size of one peer's log. The value exceeds the size of the log that a leader retains for a
+    /// lagging follower, including PostgreSQL's page overhead.
     /// </summary>
     private const long MaxBytesOfOnePeer = 4L << 30;
 

@@ -41,8 +41,8 @@ internal static class Migrator
         step.Level == FeatureLevels.First || await ReadLevelAsync(connection) >= step.Level;
 
     /// <summary>
-    /// Returns the lowest feature level among the current snapshots of the peers. The snapshots are up to date in this
-    /// respect, because each peer takes one when its group's feature level is raised.
+    /// Returns the lowest feature level among the current snapshots of the peers. The feature level in a snapshot is up
+    /// to date, because each peer takes a snapshot when its group's feature level is raised.
     /// </summary>
     private static async Task<int> ReadLevelAsync(NpgsqlConnection connection)
     {

@@ -6,22 +6,23 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Records why a peer was added. It is stored in the same transaction as the peer's first rows, so that the addition
-/// can resume after the peer's silo or the leader's silo restarts.
+/// Records why a peer was added. The record is stored in the same transaction as the peer's first rows, so that the
+/// addition can resume after the peer's silo or the leader's silo restarts.
 /// </summary>
 /// <param name="Nonce">The operator's idempotency key. A retry with the same nonce does not add a second peer.</param>
 /// <param name="StaysLearner">
-/// Whether the peer remains a learner instead of becoming a voter once it has caught up.
+/// Whether the new peer remains a learner after catching up, instead of becoming a voter.
 /// </param>
-/// <param name="Replaces">The peer that it replaces, or <c>PeerId.None</c>.</param>
+/// <param name="Replaces">The peer that the new peer replaces, or <c>PeerId.None</c>.</param>
 internal sealed record PeerAddition(PeerKey Key, Guid StorageId, Guid Nonce, bool StaysLearner, PeerId Replaces = default);
 
 /// <summary>Reads and writes the <c>peer_addition</c> table, which has one row per group and nonce.</summary>
 internal static class PeerAdditions
 {
     /// <summary>
-    /// Stores the record of a peer addition, overwriting any row with the same nonce. Such a row must be from a failed
-    /// attempt, because a successful attempt would have returned its peer to the operator.
+    /// Stores the record of a peer addition, overwriting any row with the same nonce. An existing row can only come
+    /// from a failed attempt. After a successful attempt, a retry would have returned the added peer instead of calling
+    /// this method.
     /// </summary>
     public static async Task WriteAsync(NpgsqlConnection connection, PeerAddition addition)
     {

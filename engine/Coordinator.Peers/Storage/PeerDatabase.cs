@@ -125,7 +125,9 @@ public sealed class PeerDatabase : IAsyncDisposable
     internal Task<StoredSilo?> ReadSiloAsync(CancellationToken cancellationToken) =>
         _connections.UseAsync(SiloStore.ReadAsync, cancellationToken);
 
-    /// <summary>Returns whether the database has peers and none of them has seen a term after the first.</summary>
+    /// <summary>
+    /// Returns whether the database contains peers and no peer has advanced beyond the initial Raft term.
+    /// </summary>
     internal Task<bool> IsUntouchedAsync(Term first, CancellationToken cancellationToken) =>
         _connections.UseAsync(connection => ClusterStore.IsUntouchedAsync(connection, first), cancellationToken);
 
@@ -193,12 +195,13 @@ public sealed class PeerDatabase : IAsyncDisposable
         _connections.UseAsync(connection => PeerAdditions.ReadAsync(connection, group: null), cancellationToken);
 
     /// <summary>
-    /// Deletes all data of a peer that has left its group. Its ID is never reused (safety rule 1). This method is
-    /// idempotent, so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read
+    /// Deletes all data of a peer that has left its group. The peer's ID is never reused (safety rule 1). This method
+    /// is idempotent, so retry it after an exception. Rows on a corrupt page cannot be deleted, but they are never read
     /// once the peer's row is gone.
     /// </summary>
     /// <param name="storageId">
-    /// The storage ID of the removed peer. It protects a different peer that has the same peer ID in this database.
+    /// The storage ID of the removed peer. The method checks this ID to avoid deleting a different peer that has the
+    /// same peer ID in this database.
     /// </param>
     /// <returns>
     /// <see langword="false"/> if the row belongs to a different peer, in which case nothing was changed.

@@ -9,7 +9,9 @@ namespace Coordinator.Grains.Storage;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerDatabaseOptions
 {
-    /// <summary>The default timeout for the resources that a silo needs at startup.</summary>
+    /// <summary>
+    /// The default time that a starting silo waits for a required resource, such as its database, to become available.
+    /// </summary>
     internal static readonly TimeSpan DefaultOpenTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -20,8 +22,9 @@ public sealed record PeerDatabaseOptions
     public required string ConnectionString { get; init; }
 
     /// <summary>
-    /// The application's data source for the same connection string, whose credentials the connections reuse, or
-    /// <see langword="null"/>. If it lists several hosts, they must be replicas of one server.
+    /// The application's data source for the same connection string, or <see langword="null"/>. Coordinator's
+    /// connections reuse the credentials of this data source. If the data source lists several hosts, the hosts must be
+    /// replicas of one server.
     /// </summary>
     internal NpgsqlDataSource? DataSource { get; init; }
 

@@ -16,8 +16,8 @@ internal static class PeerRows
     private const long FirstSnapshotId = 1;
 
     /// <summary>
-    /// The number of peers inserted per round trip. It avoids both one round trip per peer and one huge message when a
-    /// cluster has many groups.
+    /// The number of peers inserted per round trip. When a cluster has many groups, this batch size keeps both the
+    /// number of round trips and the message size small.
     /// </summary>
     private const int PeersPerBatch = 64;
 

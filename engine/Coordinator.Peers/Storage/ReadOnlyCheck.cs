@@ -9,14 +9,15 @@ namespace Coordinator.Peers.Storage;
 /// </summary>
 /// <remarks>
 /// An explicit check is needed because <c>ALTER DATABASE</c> and <c>ALTER ROLE</c> do not affect open sessions. The
-/// <see cref="HealthMonitor"/> cannot do it, because its own connection may already lead to the database that replaces
-/// the read-only one.
+/// <see cref="HealthMonitor"/> cannot perform this check, because the monitor might already be connected to the new
+/// writable database.
 /// </remarks>
 internal sealed class ReadOnlyCheck(DatabaseConnections connections)
 {
     /// <summary>
-    /// The number of read-only checks per health check interval. By default, this is one check every 5 s. That is much
-    /// shorter than the grace period for which the cluster grants no locks after it has moved to another database.
+    /// The number of read-only checks per health check interval. By default, a check runs every 5 s. This interval is
+    /// much shorter than the grace period after the cluster moves to another database. During that grace period, the
+    /// cluster grants no locks.
     /// </summary>
     private const int RunsPerHealthCheck = 12;
 

@@ -4,14 +4,15 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Distinguishes the rows that Coordinator wrote from a logical copy of them, such as a restored dump. For this it
+/// Distinguishes the rows that Coordinator wrote from a logical copy of those rows, such as a restored dump. The class
 /// reads a value called the origin, which consists of the database's OID and the <c>xmin</c> of the <c>cluster</c> row.
 /// No Coordinator version ever updates that row.
 /// </summary>
 /// <remarks>
-/// A restore and logical replication insert the row again, which changes its <c>xmin</c>. A database created from a
-/// template has a different OID. Restarts, physical replication, freezing, <c>VACUUM FULL</c> and <c>CLUSTER</c>
-/// preserve both values. Origins are only compared for equality, so transaction ID wraparound does not affect them.
+/// Restoring a dump or using logical replication inserts the row again, which changes the row's <c>xmin</c>. A database
+/// created from a template has a different OID. Restarts, physical replication, freezing, <c>VACUUM FULL</c> and
+/// <c>CLUSTER</c> preserve both values. Origins are only compared for equality, so transaction ID wraparound does not
+/// affect them.
 /// </remarks>
 internal static class RowOrigin
 {
@@ -40,8 +41,8 @@ internal static class RowOrigin
 
     /// <summary>
     /// Returns whether the database was upgraded with <c>pg_upgrade</c>. That tool recreates the catalog and keeps the
-    /// data files, so it is the only way in which a row can be older than its table. The result can be
-    /// <see langword="false"/> for rows that are more than 2 billion transactions old.
+    /// data files, so only an upgraded database has rows that are older than their table. The method might not detect
+    /// an upgrade if the rows are more than 2 billion transactions old.
     /// </summary>
     public static async Task<bool> WasUpgradedAsync(NpgsqlConnection connection)
     {
@@ -55,12 +56,13 @@ internal static class RowOrigin
 
     /// <summary>
     /// Returns whether the peer was restored from a dump and has not been activated since. This check is needed for
-    /// data of earlier Coordinator versions, which did not record the value of <see cref="ReadAsync"/>.
+    /// data from earlier Coordinator versions, which did not record the value of <see cref="ReadAsync"/>.
     /// </summary>
     /// <remarks>
-    /// Coordinator inserts each row of <c>schema_version</c> in a separate transaction, whereas a restore loads the
-    /// whole table in one. A restore loads <c>peer</c> shortly before <c>schema_version</c>, and an activation updates
-    /// the peer's row later.
+    /// The check compares transaction IDs. Coordinator inserts each row of <c>schema_version</c> in a separate
+    /// transaction, whereas a restore loads the whole table in a single transaction. A restore also loads the
+    /// <c>peer</c> table shortly before <c>schema_version</c>. An activation gives the peer's row a later transaction
+    /// ID.
     /// </remarks>
     public static async Task<bool> IsUnusedRestoreAsync(NpgsqlConnection connection, PeerKey key)
     {

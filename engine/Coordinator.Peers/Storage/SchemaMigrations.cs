@@ -14,7 +14,8 @@ internal static class SchemaMigrations
 
     // Every write updates the peer's row, so a low fill factor leaves room on the page for HOT (heap-only tuple)
     // updates, which do not touch an index. Payloads are stored uncompressed, because they are often already compressed
-    // or encrypted. They are stored out of line, so that a large payload does not slow down scans.
+    // or encrypted. Payloads are also stored outside the table row (TOAST), so that a large payload does not slow down
+    // scans.
     private const string Version1 =
         """
         CREATE TABLE coordinator.cluster (
@@ -118,9 +119,9 @@ internal static class SchemaMigrations
         COMMENT ON COLUMN coordinator.peer_addition.replaces IS 'The peer whose place it takes once it has caught up; 0: nobody''s.';
         """;
 
-    // The sightings column records how far the storage of the other peers has progressed. A single column with an
-    // embedded checksum is enough, because each write replaces the whole value and never has older information than the
-    // stored value.
+    // The `sightings` column stores the latest write that each of the other peers has reported to this peer. A
+    // single column with an embedded checksum is enough. Each write replaces the whole value, and the new value is
+    // never older than the stored one.
     private const string Version5 =
         """
         ALTER TABLE coordinator.peer ADD COLUMN sightings bytea NOT NULL DEFAULT '';

@@ -15,8 +15,8 @@ namespace Coordinator.Peers.Storage;
 internal sealed class SharedWriter : IAsyncDisposable
 {
     /// <summary>
-    /// The assumed maximum size of a log that a leader's snapshot replaces. A former leader may have retained this much
-    /// for its followers.
+    /// The log size that is assumed for the write timeout when a snapshot from the leader replaces a peer's log. The
+    /// log can be this large if the peer was previously the leader and retained entries for its followers.
     /// </summary>
     private const long MaxReplacedBytes = 1L << 30;
 
@@ -169,9 +169,10 @@ internal sealed class SharedWriter : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fails the writes of a peer that was activated before the connections were discarded, as a broken connection
-    /// would. The peer then reactivates and records the identity of the database that it now reaches. Without that
-    /// record, the next process would mistake a lossless database switchover for data loss.
+    /// Fails the writes if a peer was activated before the current set of database connections was opened. The failure
+    /// makes the peer reactivate, as it does after a broken connection. On reactivation, the peer records the identity
+    /// of the database server that it now reaches. Without that record, the next process would mistake a lossless
+    /// database switchover for data loss.
     /// </summary>
     private void RequireReactivation(IReadOnlyList<PeerWrite> writes, int generation)
     {

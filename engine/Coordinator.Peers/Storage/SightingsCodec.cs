@@ -6,8 +6,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Encodes the <c>sightings</c> column, in which a peer records how far the storage of each other peer has progressed.
-/// Each sighting consists of a peer ID, storage ID, epoch and <c>write_seq</c>. One checksum follows the last sighting.
+/// Encodes the <c>sightings</c> column. A sighting is the latest write that another peer has reported to this peer. It
+/// consists of a peer ID, storage ID, epoch and <c>write_seq</c>. One checksum follows the last sighting.
 /// </summary>
 /// <remarks>Invariant: decoded data is complete and was written for this peer.</remarks>
 internal static class SightingsCodec
@@ -33,8 +33,8 @@ internal static class SightingsCodec
     }
 
     /// <summary>
-    /// Decodes and verifies the <c>sightings</c> column, which records how far the storage of each other peer has
-    /// progressed.
+    /// Decodes and verifies the <c>sightings</c> column, which stores the latest write that each of the other peers has
+    /// reported to this peer.
     /// </summary>
     /// <exception cref="CorruptRowException">The data is corrupt.</exception>
     public static IReadOnlyList<PeerSighting> Decode(PeerKey key, ReadOnlySpan<byte> bytes)

@@ -8,8 +8,9 @@ namespace Coordinator.Peers.Storage;
 /// Stores snapshots in rows of at most <see cref="SnapshotPointer.ChunkBytes"/> bytes, called chunks.
 /// </summary>
 /// <remarks>
-/// Chunk writes do not check that the activation still owns the peer. Each activation writes only under its own epoch,
-/// and chunks are unused until a write that does check ownership references them (safety rule 8).
+/// A chunk is written without checking that the writing activation still owns the peer. This is safe, because each
+/// activation stores its chunks under its own epoch. The chunks remain unused until a later write references them, and
+/// that write does check ownership (safety rule 8).
 /// </remarks>
 internal static class SnapshotChunks
 {
@@ -48,10 +49,10 @@ internal static class SnapshotChunks
         parameters.With(key.Group).With(key.Peer.Value).With(epoch).With(snapshotId).With(chunk).With(data)
             .With(RowChecksums.Chunk(key, epoch, snapshotId, chunk, data.Span));
 
-    // The peer's row points to its current snapshot. Chunks of an earlier epoch can never become current, because a
-    // write references only chunks of its own epoch. Chunks of the current epoch are obsolete if they are older than
-    // the current snapshot, and are still being written if they are newer. A concurrent write can therefore never
-    // switch to chunks that this statement deletes.
+    // A concurrent write can never start to use chunks that this statement deletes. The peer's row points to its
+    // current snapshot, which is kept. Chunks of an earlier epoch can never become current, because a write references
+    // only chunks of its own epoch. Chunks of the current epoch are deleted only if they are older than the current
+    // snapshot. Newer chunks are still being written.
     /// <summary>Deletes one batch of a peer's obsolete chunks.</summary>
     /// <returns><see langword="true"/> if more chunks may remain.</returns>
     public static Task<bool> DeleteGarbageAsync(NpgsqlConnection connection, PeerKey key, SnapshotPointer keep)

@@ -3,9 +3,10 @@ using Npgsql;
 namespace Coordinator.Peers.Storage;
 
 /// <summary>
-/// Estimates the age of the oldest MVCC snapshot that a standby holds, which prevents PostgreSQL from removing dead
-/// rows. Disconnected standbys count too. PostgreSQL reports only the snapshot's transaction ID, so the age is measured
-/// from an earlier health check that already saw a later ID in use.
+/// Estimates the age of the oldest MVCC snapshot that a PostgreSQL standby holds, including disconnected standbys. Such
+/// a snapshot prevents PostgreSQL from removing dead rows. PostgreSQL reports only the snapshot's transaction ID, not
+/// its age. The age is therefore measured from an earlier health check at which that transaction ID had already been
+/// assigned.
 /// </summary>
 internal sealed class StandbySnapshots(TimeProvider time)
 {

@@ -15,8 +15,8 @@ public sealed record WitnessOptions
     public string? Folder { get; init; }
 
     /// <summary>
-    /// Whether the operator has declared the database trustworthy. If so, this start accepts it as it is, regardless of
-    /// any evidence of a rollback.
+    /// Whether the operator has declared the database trustworthy. If so, the silo accepts the database during this
+    /// startup, regardless of any evidence of a rollback.
     /// </summary>
     public bool TrustStorage { get; init; }
 

@@ -75,8 +75,8 @@ internal sealed class WriteBatch
     public int?[] SnapshotChecksums { get; }
 
     /// <summary>
-    /// For each write, the encoded record of how far the other peers' storage has progressed, or <see langword="null"/>
-    /// if it is unchanged.
+    /// For each write, the encoded list of the latest writes that the other peers have reported, or
+    /// <see langword="null"/> if the list is unchanged.
     /// </summary>
     public byte[]?[] Sightings { get; }
 

@@ -110,10 +110,10 @@ internal sealed class WriteStatement : IAsyncDisposable
         FROM wanted w
         """;
 
-    // A stored batch keeps only the entries that are above drop_through and not above keep_through. The value
-    // keep_through is null if the write replaces no entry. A batch that keeps no entries is deleted, and a batch that
-    // keeps some has its index range narrowed. New batches come only from writes that replace nothing, so their keys
-    // cannot conflict.
+    // Trim each stored batch of log entries to the indexes where `drop_through < index <= keep_through`.
+    // `keep_through` is null if the write replaces no entry. A batch with no remaining entries is deleted. For a batch
+    // that loses only some entries, the index range is narrowed. Only writes that replace no entries insert new
+    // batches, so the keys of new batches cannot conflict with stored ones.
     private static readonly string BatchChanges =
         $"""
         , narrowed AS MATERIALIZED (
@@ -183,9 +183,9 @@ internal sealed class WriteStatement : IAsyncDisposable
 
     /// <summary>
     /// Returns whether the <c>log_batch</c> table was created after this statement was prepared. The check runs for the
-    /// first write of each activation on this connection. Another silo may have written batch rows for that peer, and
-    /// an outdated statement would not delete them when it replaces their entries. If this method throws, nothing was
-    /// written.
+    /// first write of each peer activation on this connection. Another silo may have written <c>log_batch</c> rows for
+    /// that peer. An outdated statement would fail to delete those rows when it replaces log entries. If this method
+    /// throws, nothing was written.
     /// </summary>
     public async ValueTask<bool> IsOutdatedAsync(IReadOnlyList<PeerWrite> writes, DatabaseConnections connections) =>
         !_hasBatches && !writes.All(_tails.Knows) && await HasBatchesAsync(_connection, connections);

@@ -1,8 +1,8 @@
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Compares this machine's wall clock with another clock. No group decision depends on wall clocks, but log timestamps,
-/// certificate validity and the initial index of a restored group do.
+/// Compares this machine's wall clock with another clock. No decision of a Raft group depends on wall clocks. However,
+/// wall clocks affect log timestamps, certificate validity and the initial index of a restored group.
 /// </summary>
 internal static class ClockOffset
 {

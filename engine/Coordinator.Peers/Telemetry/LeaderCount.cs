@@ -5,11 +5,11 @@ using Coordinator.Replica;
 namespace Coordinator.Peers;
 
 /// <summary>
-/// Caches a statistic, such as the number of overdue jobs, that a group's leader computes from its state.
+/// Caches a statistic that a group's leader computes from its state, such as the number of overdue jobs.
 /// </summary>
 /// <remarks>
-/// Invariants: the value is refreshed about once a minute at most, only when it is read, and only if there is something
-/// to count. A reader never waits, and an idle group is never woken.
+/// Invariants: the value is refreshed only when it is read and there is something to count. Refreshes happen at most
+/// about once a minute. A reader never waits, and an idle group is never woken.
 /// </remarks>
 /// <param name="isAny">Returns whether there is anything to count.</param>
 internal sealed class LeaderCount<T>(Func<ReplicaStatus, bool> isAny, Func<ReplicaMachine, T> count, TimeProvider time)

@@ -1,8 +1,8 @@
 namespace Coordinator.Raft.Core;
 
 /// <summary>
-/// Counts the ticks since a follower last heard from its leader, a candidate campaigned, or a leader checked its
-/// quorum.
+/// Counts the ticks since an event that depends on the peer's role. A follower counts from the last message from its
+/// leader. A candidate counts from the start of its election. A leader counts from its last quorum check.
 /// </summary>
 /// <remarks>
 /// The randomized timeout is at least <see cref="Timeout"/> and less than twice that value, so candidates rarely
@@ -19,7 +19,7 @@ internal sealed class ElectionTimer(int timeout, ulong seed)
     public int Randomized { get; private set; } = timeout;
 
     /// <summary>
-    /// Whether the last message from the leader is recent enough to assume that it is still the leader.
+    /// Whether this peer has heard from the leader recently enough to assume that the leader has not changed.
     /// </summary>
     public bool WithinLease => Elapsed < Timeout;
 

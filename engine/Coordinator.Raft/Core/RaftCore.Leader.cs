@@ -57,9 +57,9 @@ internal sealed partial class RaftCore
 
     private void HandleRejection(Message rejection, Progress progress)
     {
-        // The follower's hint is the last index at which its log might match. The leader can go back further by
-        // skipping its own entries whose term is higher than the follower's term at that index, because those entries
-        // cannot match.
+        // The follower's hint is the last index at which its log might match the leader's log. The leader can probe
+        // an even lower index. Leader entries cannot match if their term is higher than the follower's term at the
+        // hinted index, so the leader skips them.
         long nextProbe = rejection.LogTerm > Term.Zero
             ? Log.FindPossibleMatch(rejection.RejectHint, rejection.LogTerm).Index
             : rejection.RejectHint;

@@ -8,9 +8,8 @@ namespace Coordinator.Raft.Core;
 /// </summary>
 internal sealed partial class RaftCore
 {
-    // An index at or after the latest membership change that may be in the log but is not yet applied. No other change
-    // can be proposed until this index is applied, because two concurrent changes could produce quorums that do not
-    // overlap.
+    // An upper bound on the log index of the latest unapplied membership change. No other change can be proposed
+    // until this index is applied, because two concurrent changes could produce quorums that do not overlap.
     private long _pendingConfIndex;
 
     public ConfState ApplyConfChange(ConfChangeV2 change)
@@ -57,9 +56,9 @@ internal sealed partial class RaftCore
     {
         if (_tracker.Configuration.AutoLeave && Log.Applied >= _pendingConfIndex && State == RaftState.Leader)
         {
-            // Propose an empty change, which leaves the joint configuration. No size limit rejects the empty change,
-            // but a leadership transfer in progress does. In that case, this leader or the next one retries when the
-            // transfer ends and after each applied entry.
+            // Propose an empty membership change, which ends the joint configuration. Size limits never reject this
+            // proposal, but it is rejected during a leadership transfer. In that case, this leader or its successor
+            // retries when the transfer ends and after each applied entry.
             Propose(EntryType.ConfChangeV2, data: default);
         }
     }

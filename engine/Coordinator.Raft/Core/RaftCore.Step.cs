@@ -92,10 +92,10 @@ internal sealed partial class RaftCore
     {
         if ((_options.CheckQuorum || _options.PreVote) && message.Type is (MessageType.Heartbeat or MessageType.App))
         {
-            // A leader with a lower term sent this message. Either the message is stale, or this peer raised its term
-            // while it was partitioned. With leader leases or pre-vote, this peer's vote requests do not make other
-            // peers adopt the higher term. This response makes the leader adopt it, so that this peer can rejoin the
-            // group.
+            // A leader with a lower term sent this message. Either the message is stale, or this peer raised its
+            // term while it was partitioned. Respond so that the leader adopts the higher term and this peer can rejoin
+            // the group. A vote request would not have that effect, because other peers do not adopt its term when
+            // leader leases or pre-vote are enabled.
             Send(new Message { Type = MessageType.AppResp, To = message.From, From = Id, Term = Term });
         }
         else if (message.Type == MessageType.PreVote)
@@ -106,9 +106,9 @@ internal sealed partial class RaftCore
         }
         else if (message.Type == MessageType.StorageAppendResp && message.Snapshot is { } snapshot)
         {
-            // The storage write started in an earlier term. Its entries may have been replaced since, so they are not
-            // marked as stable. Its snapshot is accepted, because a snapshot contains only committed state and is valid
-            // in every term.
+            // This storage write started in an earlier term. Do not mark the written entries as stable, because they
+            // may have been replaced since then. Accept the written snapshot, because a snapshot contains only
+            // committed state and is valid in every term.
             SnapshotWritten(snapshot);
         }
     }

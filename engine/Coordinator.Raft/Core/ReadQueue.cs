@@ -27,8 +27,8 @@ internal sealed class ReadQueue
     public void Add(Message request, long commitIndex) => _waiting.Add((request, commitIndex));
 
     /// <summary>
-    /// Returns the context that a heartbeat must carry for its responses to confirm all waiting requests. The context
-    /// is empty if no request is waiting.
+    /// Returns the context to send with a heartbeat. Responses that echo this context confirm all read requests that
+    /// are now waiting. The context is empty if no request is waiting.
     /// </summary>
     public ReadOnlyMemory<byte> HeartbeatContext()
     {

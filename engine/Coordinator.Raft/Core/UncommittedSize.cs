@@ -15,9 +15,9 @@ internal sealed class UncommittedSize(long maxBytes)
     public long Room => maxBytes - _bytes;
 
     /// <summary>
-    /// Adds bytes to the count, or returns <see langword="false"/> if they do not fit. A proposal of any size fits if
-    /// no bytes are uncommitted. Entries without a payload always fit, so a new leader can append its first entry and
-    /// can leave a joint configuration.
+    /// Adds bytes to the uncommitted size, or returns <see langword="false"/> if they would exceed the limit. A
+    /// proposal of any size is accepted if no bytes are uncommitted. Entries without a payload are always accepted, so
+    /// a new leader can append its first entry and can end a joint configuration.
     /// </summary>
     /// <param name="reserve">The number of bytes by which the limit can be exceeded.</param>
     public bool TryAdd(long bytes, long reserve = 0)

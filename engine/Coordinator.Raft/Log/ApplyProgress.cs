@@ -1,8 +1,8 @@
 namespace Coordinator.Raft.Log;
 
 /// <summary>
-/// Tracks which committed entries have been handed to the application, which have been applied, and the size of the
-/// entries in between.
+/// Tracks which committed entries have been handed to the application and which have been applied. Also tracks the
+/// total size of the entries that are still being applied.
 /// </summary>
 /// <remarks>
 /// <see cref="Applied"/> never exceeds <see cref="Applying"/>. No entries are handed out while <see cref="Paused"/> is

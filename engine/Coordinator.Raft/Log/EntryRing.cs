@@ -1,10 +1,10 @@
 namespace Coordinator.Raft.Log;
 
-/// <summary>A sequence of consecutive entries that grows at the end and can shrink at either end.</summary>
+/// <summary>A sequence of consecutive log entries that grows at the end and can shrink at either end.</summary>
 /// <remarks>
-/// Entries are stored in a ring of chunks that are aligned to the log index. Appending and dropping therefore copy no
-/// entries, and a slice within one chunk is a view of that chunk. A slot that a slice may reference is never
-/// overwritten, so a truncated chunk is copied before it grows again.
+/// Entries are stored in a ring of fixed-size chunks, and the log index determines each entry's slot. Appending and
+/// dropping therefore copy no entries, and a slice within one chunk is a view of that chunk. Because slices can still
+/// reference old slots, slots are never overwritten. A truncated chunk is copied before new entries are appended to it.
 /// </remarks>
 internal sealed class EntryRing
 {

@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// A read-only view of consecutive log entries in a shared array. Slicing and passing it do not allocate. Its elements
-/// never change, regardless of later changes to the log.
+/// A read-only view of consecutive log entries in a shared array. Creating or passing a slice does not allocate. The
+/// elements of a slice never change, even if the log changes later.
 /// </summary>
 [CollectionBuilder(typeof(EntrySliceBuilder), nameof(EntrySliceBuilder.Create))]
 public readonly struct EntrySlice : IReadOnlyList<Entry>, IEquatable<EntrySlice>

@@ -69,8 +69,8 @@ internal sealed partial class RaftLog
 
     /// <summary>
     /// Handles AppendEntries (Raft §5.3). Returns <see langword="false"/> if the log does not contain
-    /// <paramref name="previous"/>. A conflicting entry truncates the log from its index. Entries that are already
-    /// present stay unchanged, because the message may be stale.
+    /// <paramref name="previous"/>. If a new entry conflicts with an existing entry, the log is truncated at that
+    /// index. Entries that are already present stay unchanged, because the message may be stale.
     /// </summary>
     public bool TryAppend(LogPosition previous, EntrySlice entries, long leaderCommit)
     {
@@ -133,9 +133,9 @@ internal sealed partial class RaftLog
     public Snapshot? Snapshot() => Unstable.Snapshot ?? _storage.Snapshot();
 
     /// <summary>
-    /// Returns the highest position at or before <paramref name="index"/> whose term is at most <paramref name="term"/>
-    /// or is unknown. Terms never decrease along a log, so the skipped entries cannot match. An unknown term is
-    /// returned as zero.
+    /// Searches backward from <paramref name="index"/> for the first entry that could match another peer's log. That
+    /// entry has an unknown term or a term of at most <paramref name="term"/>. Terms never decrease along a log, so the
+    /// skipped entries cannot match. An unknown term is returned as zero.
     /// </summary>
     public LogPosition FindPossibleMatch(long index, Term term)
     {

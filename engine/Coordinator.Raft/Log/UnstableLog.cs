@@ -69,8 +69,8 @@ internal sealed class UnstableLog
     }
 
     /// <summary>
-    /// Marks all entries up to a position as stored. The call is ignored unless that exact entry is present, because
-    /// the log may have been replaced during the write.
+    /// Marks all entries up to a position as stored. The call is ignored unless the log still has an entry with that
+    /// index and term, because the entries may have been replaced during the write.
     /// </summary>
     public void StableTo(LogPosition position)
     {

@@ -143,8 +143,8 @@ internal sealed class MembershipDraft(ProgressTracker tracker, long lastIndex)
 
     private void Track(PeerId id, bool isLearner)
     {
-        // Start probing the new peer at the end of the log. Mark it as recently active, because an immediate quorum
-        // check would otherwise count it as unavailable before it could respond.
+        // Start probing the new peer at the end of the log. Mark the peer as recently active. Otherwise, an immediate
+        // quorum check would count the peer as unavailable before it has had time to respond.
         Progress progress = tracker.NewProgress(match: 0, next: Math.Max(lastIndex, 1));
         progress.IsLearner = isLearner;
         progress.RecentActive = true;

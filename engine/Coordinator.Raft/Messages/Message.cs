@@ -32,13 +32,15 @@ public sealed record Message
     public Snapshot? Snapshot { get; init; }
     public bool Reject { get; init; }
 
-    /// <summary>In a rejected append, an index at which the logs may match.</summary>
+    /// <summary>
+    /// For a rejected append, the highest index at which the follower's log may match the leader's log.
+    /// </summary>
     public long RejectHint { get; init; }
 
     /// <summary>
-    /// Data that depends on the message type. In a heartbeat, it identifies the pending reads that the heartbeat
-    /// responses confirm. In a vote request, it marks an election that a leadership transfer started. In a read request
-    /// and its response, it is the caller's context.
+    /// Data whose meaning depends on the message type. In a heartbeat, the data identifies the pending reads that are
+    /// confirmed when followers respond. In a vote request, the data indicates that a leadership transfer started the
+    /// election. In a read request and its response, the data is the caller's context.
     /// </summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 

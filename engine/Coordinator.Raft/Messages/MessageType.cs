@@ -81,9 +81,9 @@ public enum MessageType : byte
     ForgetLeader = 23,
 
     /// <summary>
-    /// Asks another peer for the latest epoch and storage write of the sender that it has seen. The sender uses the
-    /// response to detect a rollback of its own database. The replica handles this message, and the Raft core never
-    /// receives it.
+    /// Asks another peer for the latest epoch and storage write that it has seen from the sender. The sender uses the
+    /// response to detect a rollback of the sender's own database. The replica handles this message, and the Raft core
+    /// never receives it.
     /// </summary>
     StorageQuestion = 64,
 

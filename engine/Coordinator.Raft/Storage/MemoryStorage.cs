@@ -3,10 +3,12 @@ using Coordinator.Raft.Log;
 namespace Coordinator.Raft;
 
 /// <summary>
-/// An in-memory log, used for tests, caches and as the mirror of a durable log. Appending, reading and compacting copy
-/// no entries. This type is not thread-safe.
+/// An in-memory Raft log, used in tests, as a cache and as a copy of a durable log. Append, read and compact operations
+/// do not copy entries. This type is not thread-safe.
 /// </summary>
-/// <remarks>The entries are always consecutive, and the term of the entry before the first one is known.</remarks>
+/// <remarks>
+/// The entries are always consecutive. The log also knows the term of the entry that precedes its first entry.
+/// </remarks>
 public sealed class MemoryStorage : IRaftStorage
 {
     private readonly EntryRing _entries;
@@ -78,8 +80,8 @@ public sealed class MemoryStorage : IRaftStorage
     public void SetHardState(HardState hardState) => _hardState = hardState;
 
     /// <summary>
-    /// Appends entries, replacing all existing entries at or after the index of the first one. Entries that were
-    /// already compacted are skipped.
+    /// Appends log entries. The new entries replace all existing entries from the first new index onward. Entries that
+    /// were already compacted are skipped.
     /// </summary>
     public void Append(ReadOnlySpan<Entry> entries)
     {
@@ -121,7 +123,7 @@ public sealed class MemoryStorage : IRaftStorage
     }
 
     /// <summary>
-    /// Records the state at an applied index as the snapshot to send. The log is not changed until
+    /// Creates the snapshot that is sent to followers, from the state at an applied index. The log is not changed until
     /// <see cref="Compact"/> is called.
     /// </summary>
     /// <returns>The new snapshot.</returns>

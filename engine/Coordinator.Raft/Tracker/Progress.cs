@@ -76,7 +76,8 @@ internal sealed class Progress(long match, long next, Inflights inflights)
     public void AbortSnapshot() => PendingSnapshot = 0;
 
     /// <summary>
-    /// Records that an append was sent. Its entries are assumed to arrive, and a later rejection reveals a loss.
+    /// Records that an append message was sent. The leader assumes that the entries arrive. If they are lost, the peer
+    /// rejects a later append.
     /// </summary>
     public void SentAppend(int entries, long bytes, long commit)
     {
@@ -102,8 +103,8 @@ internal sealed class Progress(long match, long next, Inflights inflights)
     public void SentCommit(long commit) => _sentCommit = commit;
 
     /// <summary>
-    /// Returns whether sending this commit index would advance the peer's commit index further than the messages
-    /// already in flight do.
+    /// Returns whether sending this commit index would let the peer commit more entries than the in-flight messages
+    /// already allow.
     /// </summary>
     public bool CanBumpCommit(long index) => index > _sentCommit && _sentCommit < Next - 1;
 

@@ -3,8 +3,8 @@ using Coordinator.Raft.Quorum;
 namespace Coordinator.Raft.Tracker;
 
 /// <summary>
-/// Tracks the configuration, the progress of each peer and the votes of the current election. Exactly the peers in the
-/// configuration have a progress record.
+/// Tracks the configuration, the progress of each peer and the votes of the current election. A peer has a progress
+/// record if and only if it is in the configuration.
 /// </summary>
 internal sealed class ProgressTracker
 {

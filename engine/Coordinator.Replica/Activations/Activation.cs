@@ -5,7 +5,8 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The state whose lifetime is one activation: the Raft node and the components that track the peer's storage.
+/// Holds the objects that exist for one activation (one period in which this process owns the peer's storage). These
+/// are the Raft node and the components that track that storage.
 /// </summary>
 internal sealed class Activation
 {
@@ -66,14 +67,11 @@ internal sealed class Activation
 
     public SnapshotPlanner Snapshots { get; }
 
-    /// <summary>
-    /// Returns the last index up to which the stored log is known to match the entries that the replicated state has
-    /// applied.
-    /// </summary>
+    /// <summary>Returns the last index at which the stored log is known to match the applied entries.</summary>
     /// <remarks>
-    /// The state can be ahead of the stored log, because an entry can be committed and applied before the local write
-    /// completes. The stored log can then still end with conflicting entries that the write was going to replace. Those
-    /// entries must not be treated as committed.
+    /// The replicated state can be ahead of the stored log, because an entry can be committed and applied before the
+    /// local write completes. In that case, the stored log can still end with conflicting entries that the write would
+    /// have replaced. Those entries must not be treated as committed.
     /// </remarks>
     private static long AppliedInLog(LoadedPeer loaded, long appliedIndex, AppliedTerms appliedTerms)
     {

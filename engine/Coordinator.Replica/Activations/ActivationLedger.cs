@@ -34,9 +34,9 @@ internal sealed class ActivationLedger
     public Admission Judge(Envelope envelope, GroupMembership membership)
     {
         PeerRecord? listed = membership.Find(envelope.From);
-        // The sender may be missing from the membership because the entry that adds it has not been applied yet, so
-        // accept IDs at or above NextPeerId. A missing sender with a lower ID has left the group. Reject it, because it
-        // may not know that it was removed and would request votes forever.
+        // Accept an unlisted sender whose ID is at or above NextPeerId, because the log entry that adds the sender may
+        // not have been applied yet. Reject an unlisted sender with a lower ID, because that sender has left the group.
+        // It may not know that it was removed and would request votes forever.
         if (listed is null ? envelope.From < membership.NextPeerId : listed.Value.StorageId != envelope.StorageId)
             return Admission.Foreign;
         long known = EpochOf(envelope.From);

@@ -3,9 +3,9 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks which storage position of this peer the durability marker contains, and whether the marker needs an update
-/// (safety rule 4). At most one marker write is in flight. A detected rollback stays pending until a marker write
-/// includes it.
+/// Tracks the storage position (epoch and write sequence number) in this peer's durability marker, and whether the
+/// marker needs an update (safety rule 4). At most one marker write is in flight. A detected database rollback stays
+/// pending until it has been written to the marker.
 /// </summary>
 internal sealed class DurabilityMarkerRecord
 {

@@ -15,8 +15,8 @@ internal sealed class EpochChecks(ReplicaContext replica, ReadRounds rounds)
     private bool _isDue;
 
     /// <summary>
-    /// The highest epoch of this peer that another peer has used to address it. <c>_successorAsked</c> holds the value
-    /// that this field had when the last epoch check began.
+    /// The highest epoch to which another peer has addressed a message for this peer. <c>_successorAsked</c> is a copy
+    /// of this field from the start of the last epoch check.
     /// </summary>
     private long _successorEpoch;
     private long _successorAsked;

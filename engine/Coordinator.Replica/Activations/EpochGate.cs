@@ -1,12 +1,13 @@
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Delays confirmations of linearizable reads until this activation has verified in the primary database that it still
-/// owns the peer's row (safety rule 6).
+/// Delays confirmations of linearizable reads until the primary database shows that this activation still owns the
+/// peer's row (safety rule 6).
 /// </summary>
 /// <remarks>
-/// A confirmation is released only by a database read or epoch-checked write that began after the confirmation was
-/// queued. Otherwise, two stale activations could confirm each other and serve an old value as linearizable.
+/// Only a database read or an epoch-checked write can release a confirmation, and that operation must start after the
+/// confirmation was queued. Otherwise, two stale activations could confirm each other's reads and return an old value
+/// for a linearizable read.
 /// </remarks>
 internal sealed class EpochGate
 {
@@ -92,7 +93,7 @@ internal sealed class EpochGate
 }
 
 /// <summary>
-/// A confirmation of a ReadIndex round that waits for an epoch check. It is either a follower's heartbeat response or
-/// the leader's own confirmation.
+/// A ReadIndex confirmation that is delayed until an epoch check completes. The confirmation is either a follower's
+/// heartbeat response or the leader's own confirmation.
 /// </summary>
 internal readonly record struct GatedItem(Envelope? Response, ReadRound? Round);

@@ -5,12 +5,11 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Records the highest epoch and write sequence number that each other peer has reported in its messages. A peer later
-/// asks for these values to detect a rollback of its database. They are persisted with this peer's own state.
+/// Records the highest epoch and write sequence number that each other peer has reported in its messages. Each of those
+/// peers can later request its values to detect a rollback of its own database. The values are persisted with the local
+/// peer's state.
 /// </summary>
-/// <remarks>
-/// The recorded values never decrease, even if a peer that runs on rolled-back storage reports lower ones.
-/// </remarks>
+/// <remarks>The recorded values never decrease, even if a peer with rolled-back storage reports lower values.</remarks>
 internal sealed class Sightings
 {
     private const int MaxPeers = 64;

@@ -5,14 +5,14 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Checks that an activation's storage was not rolled back (safety rule 4), by comparing it with the durability marker
-/// and with the writes that the other voters have seen.
+/// Checks that an activation's storage was not rolled back (safety rule 4). The check compares the storage with the
+/// durability marker and with the writes that the other voters have seen.
 /// </summary>
 /// <remarks>
-/// The check must not end while a peer that may have counted a vote or acknowledgment from this peer could still report
-/// a later write. It therefore ends when all other voters have responded. It can end earlier if three conditions hold:
-/// the durability marker matches the storage, an election timeout has passed, and the responders form a majority
-/// together with this peer.
+/// Another peer may have counted a vote or acknowledgment from this peer. The check must not end while such a peer
+/// could still report a later write. The check therefore ends when all other voters have responded. It can end earlier
+/// if three conditions hold: the durability marker matches the storage, an election timeout has passed, and this peer
+/// and the responders together form a majority.
 /// </remarks>
 internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageEvidence evidence, ReplicaOptions options, long nowUs)
 {
@@ -25,8 +25,8 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     public IReadOnlyList<PeerId> Missing => [.. _voters.Ids().Where(peer => peer != self && !_responded.Contains(peer))];
 
     /// <summary>
-    /// Updates the set of voters to ask, if the given membership is more recent than the known one. The membership
-    /// comes from the local state or from another peer's response.
+    /// Updates the set of voters to query, if the given membership is newer than the current set. The membership comes
+    /// from the local state or from another peer's response.
     /// </summary>
     public void Learn(long appliedIndex, IReadOnlyList<PeerId> voters, IReadOnlyList<PeerId> outgoing)
     {
@@ -40,9 +40,9 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     /// Records another peer's response and checks it for evidence that this peer's database was rolled back.
     /// </summary>
     /// <param name="promised">
-    /// The sequence number of the last stored write on which a vote or acknowledgment of this peer depends.
+    /// The sequence number of the last stored write that this peer relied on to send a vote or acknowledgment.
     /// </param>
-    /// <returns>A description of the rollback, or <see langword="null"/> if the response reveals none.</returns>
+    /// <returns>A description of the rollback, or <see langword="null"/> if the response shows no rollback.</returns>
     public string? Responded(PeerId from, StorageAnswer response, long promised)
     {
         _responded.Add(from);
@@ -67,8 +67,8 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     }
 
     /// <summary>
-    /// Returns the voters that should be asked now which writes of this peer they have seen. Each voter is asked
-    /// periodically until it responds.
+    /// Returns the voters that are due for a storage query. The query requests the latest write that the voter has seen
+    /// from this peer. Each voter is queried periodically until it responds.
     /// </summary>
     public List<PeerId> ToAsk(long atUs)
     {
@@ -78,10 +78,10 @@ internal sealed class StorageComparison(PeerId self, LoadedPeer loaded, StorageE
     }
 
     /// <summary>
-    /// Records that a message arrived from a peer, and returns whether to ask that peer now which writes of this peer
-    /// it has seen.
+    /// Records that a message arrived from another peer, and returns whether to send that peer a storage query now. The
+    /// query requests the latest write that the other peer has seen from the local peer.
     /// </summary>
-    /// <remarks>Even a non-voter is worth asking, because it is reachable and may know a later membership.</remarks>
+    /// <remarks>Non-voters are also queried, because a reachable non-voter may know a newer membership.</remarks>
     public bool Heard(PeerId peer, long atUs)
     {
         if (!evidence.AsksOthers || _responded.Contains(peer) || !MayAsk(peer, atUs))

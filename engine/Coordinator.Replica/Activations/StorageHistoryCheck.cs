@@ -5,12 +5,13 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// Detects that a peer's database was rolled back (safety rule 4). Each replica records the latest writes that the
-/// other peers report, and asks them about its own writes before it takes part in Raft.
+/// other peers report. Before a replica takes part in Raft, it queries the other peers for their records of its own
+/// writes.
 /// </summary>
 /// <remarks>
-/// A new activation does not vote or acknowledge entries until this check is complete and its epoch is recorded in the
-/// durability marker. It responds to the queries of other peers at any time, so that peers that start together do not
-/// wait for each other.
+/// A new activation does not vote or acknowledge entries until this check is complete and the activation's epoch is
+/// recorded in the durability marker. The activation responds to other peers' queries at any time, so that peers that
+/// start together do not wait for each other.
 /// </remarks>
 internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, EpochChecks epochs)
 {
@@ -37,18 +38,18 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
     public Sightings Sightings { get; } = new();
 
     /// <summary>
-    /// Whether the rollback check has no pending work. This requires that the storage positions seen from other peers
-    /// are persisted, and that this peer's own latest position is recorded in the durability marker.
+    /// Whether the rollback check has no pending work. The storage positions received from other peers must be
+    /// persisted. This peer's own latest position must be recorded in the durability marker.
     /// </summary>
     public bool IsIdle => Sightings.UnstoredSinceUs is null && !epochs.HasHeardOfSuccessor && !_record.IsInFlight
         && (_comparison is null || _record.Recorded == Mark());
 
     /// <summary>
-    /// Whether this replica can respond to queries about which writes of other peers it has seen. A stopped replica
-    /// cannot, because a later activation responds instead. A replica with damaged rows cannot, because it has lost
-    /// those records.
+    /// Whether this replica can report the writes that it has seen from other peers. The value is false for a stopped
+    /// replica, because a later activation responds instead. It is also false for a replica with damaged database rows,
+    /// because those records are lost.
     /// </summary>
-    public bool IsDurabilityMarker => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
+    public bool IsLinearization => replica.Service != ServiceState.Stopped && replica.Stored.Damage is null;
 
     public void Begin(StorageEvidence evidence)
     {
@@ -126,12 +127,12 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
     }
 
     /// <summary>
-    /// Records the storage position that the sender of a message reports, and handles the messages that belong to the
-    /// rollback check. While that check runs, other messages are buffered.
+    /// Records the storage position that the sender of a message reports. Also handles the messages that belong to the
+    /// rollback check, and buffers other messages while that check runs.
     /// </summary>
     /// <param name="verdict">
-    /// A description of the rollback of this peer's storage that the message reveals, or <see langword="null"/> if
-    /// there is none.
+    /// A description of the rollback if the message shows that this peer's storage was rolled back, or
+    /// <see langword="null"/> otherwise.
     /// </param>
     /// <returns>
     /// <see langword="true"/> if the message was handled or buffered and must not be passed to Raft now.
@@ -142,10 +143,10 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
         MessageType type = envelope.Message.Type;
         bool isOfStorage = type is MessageType.StorageQuestion or MessageType.StorageAnswer;
         // Ignore senders that are not members of the group or whose storage ID does not match.
-        if (!IsDurabilityMarker || admission == Admission.Foreign)
+        if (!IsLinearization || admission == Admission.Foreign)
             return isOfStorage;
         if (type == MessageType.StorageQuestion)
-            Response(envelope);
+            Respond(envelope);
         else
             Sightings.Saw(envelope.From, new StorageMark(envelope.StorageId, envelope.Epoch, envelope.PromisedWriteSeq), replica.NowUs);
         if (_comparison is null || replica.Service is not (ServiceState.Running or ServiceState.Comparing))
@@ -181,7 +182,7 @@ internal sealed class StorageHistoryCheck(ReplicaContext replica, HeardPeers pee
 
     private void Ask(PeerId peer) => replica.Effects.Send.Add(envelopes.Of(MessageType.StorageQuestion, peer));
 
-    private void Response(Envelope question)
+    private void Respond(Envelope question)
     {
         StorageMark seen = Sightings.Of(question.From, question.StorageId);
         ConfState members = replica.State.Membership.ConfState;

@@ -119,8 +119,8 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>
-    /// Whether the replica applies committed entries. It does so while it is running, and also while it checks its
-    /// storage for a rollback, when it applies only the entries that are stored as committed.
+    /// Whether the replica applies committed entries. This is true while the replica is running or is checking its
+    /// storage for a rollback. During that check, the replica applies only entries that its storage marks as committed.
     /// </summary>
     private bool IsApplying => replica.Service is ServiceState.Running or ServiceState.Comparing;
 
@@ -136,8 +136,8 @@ internal sealed class EntryApplier(
             : ticket?.Command ?? Command.Parser.ParseFrom(entry.Data.Span);
         if (command?.RaiseFeatureLevel is { } raise && StopsAt(raise.Level))
             return;
-        // Serve waiting watchers first, so that they receive changes before those are compacted or hidden by a new
-        // access policy.
+        // Serve waiting watchers first. They must receive their changes before this command compacts the changes or
+        // hides them with a new access policy.
         if (command is { CompactConfig: not null } or { PutAccessPolicy: not null })
             watches.ServeChanged();
         _applied.Clear();

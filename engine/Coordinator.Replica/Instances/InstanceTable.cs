@@ -4,8 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.Instances;
 
 /// <summary>
-/// Tracks which settings application instances use, as reported to the leader's silo, and detects rollouts that fail on
-/// an instance. This type is not thread-safe.
+/// Tracks the settings that each application instance uses, based on the instances' reports to the leader's silo. Also
+/// detects rollouts that fail on an instance. This type is not thread-safe.
 /// </summary>
 /// <remarks>
 /// The table is not replicated, so instances report again to the next leader's silo. An instance that stops reporting
@@ -28,8 +28,8 @@ public sealed class InstanceTable
     private const int LateMs = 2_000;
 
     /// <summary>
-    /// The time for which an instance is kept after its report was first found to be overdue, in milliseconds. If this
-    /// silo was paused, live instances can report during this time and are not considered dead.
+    /// How long an instance is kept after its report is first found to be overdue, in milliseconds. If this silo was
+    /// paused, the delay lets live instances report before they are considered dead.
     /// </summary>
     private const int MissedMs = 1_500;
 
@@ -56,7 +56,7 @@ public sealed class InstanceTable
             _instances.Remove(report.Instance);
         else if (_instances.Count < InstancesMax || _instances.ContainsKey(report.Instance))
             _instances[report.Instance] = new Instance(report, nowMs + (2L * Math.Clamp(report.NextMs, 0, MaxNextMs)) + LateMs);
-        return Response(nowMs);
+        return Respond(nowMs);
     }
 
     /// <summary>Returns summaries of the instances whose settings overlap a prefix.</summary>
@@ -66,7 +66,7 @@ public sealed class InstanceTable
     {
         ArgumentNullException.ThrowIfNull(find);
         Begin(term, nowMs);
-        InstanceReports response = Response(nowMs);
+        InstanceReports response = Respond(nowMs);
         int names = find.NamesMax > 0 ? find.NamesMax : MaxNames;
         response.Summaries.AddRange(_instances.Values.Select(instance => instance.Report)
             .Where(report => report.Prefix.StartsWith(find.Prefix, StringComparison.Ordinal) || find.Prefix.StartsWith(report.Prefix, StringComparison.Ordinal))
@@ -122,7 +122,7 @@ public sealed class InstanceTable
     private void Fail(ReportInstance report, InstanceRelease release, string problem, long nowMs) => _failed.TryAdd(
         release.Id, new Failure(new FailedRelease { Id = release.Id, Key = release.Key, Reason = $"{report.Name}: {problem}" }, nowMs));
 
-    private InstanceReports Response(long nowMs)
+    private InstanceReports Respond(long nowMs)
     {
         InstanceReports response = new()
         {

@@ -31,13 +31,13 @@ internal sealed class LeaderClock(long electionTimeoutUs)
     }
 
     /// <summary>
-    /// Returns the latest known clock reading of a leader if that leader's term is <paramref name="lastTerm"/>.
+    /// Returns the latest known leader clock reading if it was taken in the term <paramref name="lastTerm"/>.
     /// Otherwise, returns 0.
     /// </summary>
     /// <remarks>
-    /// It is safe to continue from a reading only if the local log ends in the term of the leader that took it. A
-    /// leader of a later term may never have received the reading and may have issued lower timestamps. Continuing from
-    /// the higher reading would then expire sessions too early.
+    /// A new leader can safely continue from a reading only if its last log entry is from the same term as the reading.
+    /// A leader of a later term may never have received the reading and may have issued lower timestamps. Continuing
+    /// from the higher reading would then expire sessions too early.
     /// </remarks>
     public long KnownUs(Term lastTerm) => _known.Term == lastTerm ? _known.ValueUs : 0;
 

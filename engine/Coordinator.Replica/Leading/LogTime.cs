@@ -64,8 +64,8 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         : 0;
 
     /// <summary>
-    /// Records the clock reading in a leader's message. This must run after Raft has processed the message, because a
-    /// replica can continue from that clock only if its log ends with an entry of that leader's term.
+    /// Records the clock reading in a leader's message. Call this method after Raft has processed the message. A
+    /// replica can continue from the reading only if its last log entry is from that leader's term.
     /// </summary>
     public void Hear(Envelope envelope)
     {
@@ -80,10 +80,10 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
     /// Returns the highest timestamp in the local log, including uncommitted entries and the snapshot (safety rule 10).
     /// </summary>
     /// <remarks>
-    /// A keep-alive entry has no timestamp, but carries the time at which it was proposed (<c>AsOfUs</c>). After all
-    /// peers restart, that can be the latest known time. It counts only if no later entry carries a time. The reason is
-    /// that a keep-alive for an ended session leaves no trace in the replicated state, so the leader that wrote the
-    /// later entry may have started its clock at an earlier time.
+    /// A keep-alive entry has no timestamp, but it records when it was proposed (<c>AsOfUs</c>). After all peers
+    /// restart, <c>AsOfUs</c> can be the latest known time. This method uses <c>AsOfUs</c> only if no later entry
+    /// contains a time. A keep-alive for an ended session does not change the replicated state. The leader that wrote
+    /// the later entry may therefore have missed that keep-alive and started its clock at an earlier time.
     /// </remarks>
     private long HighestStampUs()
     {
@@ -102,9 +102,7 @@ internal sealed class LogTime(ReplicaContext replica, HeardPeers peers)
         ? Command.Parser.ParseFrom(entry.Data.Span).KeepAlive?.AsOfUs ?? 0
         : 0;
 
-    /// <summary>
-    /// Returns the term of the last local entry that precedes the entries of <paramref name="term"/>.
-    /// </summary>
+    /// <summary>Returns the term of the last local log entry that is older than <paramref name="term"/>.</summary>
     private Term LastTermBefore(Term term)
     {
         RawNode raft = replica.Raft;

@@ -98,9 +98,9 @@ internal sealed class Proposer(
     private void ProposeCommandsAndTime()
     {
         bool endsSomething = replica.State.NextDueUs <= time.StampUs;
-        // An expiration is due, such as that of a session or lease. Propose a new timestamp for it only if no entry in
-        // flight has one that is late enough. Even then, keep-alives must precede any commands, whose timestamps could
-        // expire more sessions.
+        // If a session, lease or other item is due to expire, propose a new timestamp, unless an in-flight entry
+        // already has a timestamp that is late enough. In both cases, propose keep-alives before commands, because a
+        // command's timestamp could expire more sessions.
         bool due = endsSomething && _proposedStampUs < replica.State.NextDueUs;
         bool hurries = due || (endsSomething && _commands.Count > 0);
         CommandTicket[] shared = TakeSharedRenewals();
@@ -119,8 +119,8 @@ internal sealed class Proposer(
     }
 
     /// <summary>
-    /// Removes the lease renewals that do nothing but extend a lease from the pending commands, and returns them. These
-    /// renewals can be combined into one log entry.
+    /// Extracts and returns the pending lease renewals whose only effect is to extend a lease. These renewals can be
+    /// combined into one log entry.
     /// </summary>
     private CommandTicket[] TakeSharedRenewals()
     {
@@ -139,10 +139,10 @@ internal sealed class Proposer(
     /// Proposes one log entry that contains the pending session keep-alives and the given lease renewals.
     /// </summary>
     /// <param name="renewed">
-    /// Renewals that also get their own entries. They are included here so that the timestamps of those entries do not
-    /// expire the leases first.
+    /// Renewals that are also proposed as separate log entries. Including them here prevents the timestamps of those
+    /// entries from expiring the leases before the renewals apply.
     /// </param>
-    /// <param name="shared">Renewals that get no entry of their own and are completed by this entry.</param>
+    /// <param name="shared">Renewals that have no separate log entry. They complete when this entry is applied.</param>
     private void ProposeKeepAlives(RenewLease[] renewed, CommandTicket[] shared)
     {
         var keepAlive = new KeepAlive { AsOfUs = time.StampUs, Leases = { shared.Select(ticket => ticket.Command.RenewLease), renewed } };
@@ -199,8 +199,8 @@ internal sealed class Proposer(
     }
 
     /// <summary>
-    /// The number of uncommitted bytes beyond <see cref="ReplicaOptions.UncommittedBytesMax"/> that keep-alives and
-    /// <see cref="HasOverloadPriority"/> commands can use.
+    /// The extra allowance of uncommitted bytes above <see cref="ReplicaOptions.UncommittedBytesMax"/>. Only
+    /// keep-alives and priority commands (<see cref="HasOverloadPriority"/>) can use this allowance.
     /// </summary>
     private long Reserve => replica.Options.UncommittedBytesMax / 4;
 
@@ -225,10 +225,10 @@ internal sealed class Proposer(
         or Command.OperationOneofCase.HandOver or Command.OperationOneofCase.ForceRelease or Command.OperationOneofCase.ReleaseLease
         or Command.OperationOneofCase.RenewLease;
 
-    /// <summary>Returns whether this new leader still has to write its initial log time to the log.</summary>
+    /// <summary>Returns whether this new leader still has to write its starting time to the Raft log.</summary>
     /// <remarks>
-    /// The leader started its clock from a reading that exists only in the memory of the peers that heard the previous
-    /// leader. Unless the log records that time, it is lost if a freshly restarted peer becomes the next leader. If
+    /// The leader started its clock from the previous leader's last clock reading, which the peers hold only in memory.
+    /// Unless the log records that time, the time is lost when a freshly restarted peer becomes the next leader. If
     /// that happened repeatedly, log time would not advance and nothing would ever expire.
     /// </remarks>
     private bool IsStartUnwritten() =>

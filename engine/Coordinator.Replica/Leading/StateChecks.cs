@@ -11,17 +11,17 @@ namespace Coordinator.Replica;
 internal readonly record struct CheckMarker(long Index, ulong Hash);
 
 /// <summary>
-/// Schedules the comparisons of state hashes between replicas and evaluates their results (safety rule 9).
+/// Schedules the comparisons of state hashes between replicas and evaluates the results (safety rule 9).
 /// </summary>
 /// <remarks>
-/// <see cref="Marker"/> holds the hash that this replica's own state had when it applied the last <c>CheckState</c>
-/// entry. That hash is not replicated, and is discarded when the state is replaced.
+/// <see cref="Marker"/> holds this replica's state hash as of the last applied <c>CheckState</c> log entry. That hash
+/// is not replicated, and is discarded when the replica's state is replaced.
 /// </remarks>
 internal sealed class StateChecks(ReplicaOptions options)
 {
     /// <summary>
-    /// Determines the minimum interval between state comparisons, which is one microsecond for this many bytes of
-    /// state. Hashing is more than a hundred times faster than that, so it takes less than 1% of the time.
+    /// Each 10 bytes of state add one microsecond to the minimum interval between state comparisons. Hashing 10 bytes
+    /// takes less than a hundredth of a microsecond, so hashing uses less than 1% of the replica's time.
     /// </summary>
     private const long BytesPerUs = 10;
 
@@ -29,7 +29,8 @@ internal sealed class StateChecks(ReplicaOptions options)
     private long _lastUs;
 
     /// <summary>
-    /// The supported feature level and the latest state hash that this replica reports to the group's leader.
+    /// The report that this replica sends to the group's leader. The report contains the replica's supported feature
+    /// level and latest state hash.
     /// </summary>
     public PeerReport Report { get; private set; } = new(options.SupportedLevel, 0, 0);
 
@@ -52,12 +53,12 @@ internal sealed class StateChecks(ReplicaOptions options)
     }
 
     /// <summary>
-    /// Returns whether a comparison of state hashes is due, which requires both enough new entries and enough elapsed
-    /// time. An idle group therefore proposes no comparisons (safety rule 12).
+    /// Returns whether a comparison of state hashes is due. A comparison requires both enough new log entries and
+    /// enough elapsed time. An idle group therefore proposes no comparisons (safety rule 12).
     /// </summary>
     /// <param name="bytes">
-    /// The number of bytes that a comparison hashes. The interval grows with this number, so that comparisons take at
-    /// most 1% of the time.
+    /// The number of bytes that a comparison hashes. The interval between comparisons grows with this number, so that
+    /// comparisons take at most 1% of the replica's time.
     /// </param>
     public bool IsDue(long appliedIndex, long nowUs, long bytes) =>
         appliedIndex - _lastIndex >= options.CheckEntries && nowUs - _lastUs >= Math.Max(options.CheckIntervalUs, bytes / BytesPerUs);
@@ -69,15 +70,15 @@ internal sealed class StateChecks(ReplicaOptions options)
     public bool WillBeDue(long appliedIndex) => appliedIndex - _lastIndex >= options.CheckEntries;
 
     /// <summary>
-    /// Determines the correct state hash for the last <c>CheckState</c> entry, which is the hash that a majority of the
-    /// voters reported. A joint configuration requires a majority of both voter sets.
+    /// Determines the correct state hash for the last <c>CheckState</c> log entry. The correct hash is the hash that a
+    /// majority of the voters reported. A joint configuration requires a majority of both voter sets.
     /// </summary>
     /// <remarks>
-    /// The leader's own hash counts as one vote, so a leader with a corrupt state finds itself in the minority. Without
-    /// a majority, no hash is verified and no replica is quarantined.
+    /// The leader's own hash counts as only one vote, so a leader with a corrupt state is outvoted. Without a majority,
+    /// no hash is verified and no replica is quarantined.
     /// </remarks>
     /// <param name="markerOf">
-    /// Returns the index and hash that a voter reported. It is also called for this replica.
+    /// Returns the log index and hash that a voter reported. The function is also called for this replica.
     /// </param>
     public CheckState Judge(JointConfig voters, Func<PeerId, CheckMarker> markerOf)
     {
@@ -91,8 +92,8 @@ internal sealed class StateChecks(ReplicaOptions options)
                 return new CheckState { VerifiedIndex = last, VerifiedHash = hash };
             }
         }
-        // No hash has a majority. This counts as a disagreement only if a majority has reported a hash. Otherwise, the
-        // remaining voters are just late or down.
+        // No hash has a majority. Treat this as a disagreement only if a majority of the voters have reported a hash.
+        // Otherwise, the missing voters are just slow or unavailable.
         IsDisputed |= last != 0 && HasMajority(voters, peer => markerOf(peer).Index == last);
         return new CheckState();
     }

@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Compares the replicas' states through hashes in the log (safety rule 9). The leader proposes a check, and each
-/// replica verifies that its hash matches the majority's.
+/// Checks that all replicas have the same state by comparing state hashes (safety rule 9). The leader proposes a
+/// <c>CheckState</c> log entry. Each replica then verifies that its own hash matches the hash that the majority
+/// reported.
 /// </summary>
 internal sealed class StateComparison(ReplicaContext replica, HeardPeers peers, StateChecks checks, LogTime time)
 {

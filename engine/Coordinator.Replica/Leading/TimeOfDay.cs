@@ -4,16 +4,16 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Writes the wall-clock time of the leader's silo into every command, overwriting the sender's value, so that all
-/// replicas display the same times. No decision depends on this time.
+/// Writes the leader's wall-clock time into every command, so that all replicas display the same times. Any time that
+/// the sender set is overwritten. No decision depends on this time.
 /// </summary>
 internal static class TimeOfDay
 {
     private const int MaxFieldBytes = 11;
 
     /// <summary>
-    /// Appends the time field to the serialized command, which is cheaper than serializing it again. If a field occurs
-    /// twice, Protobuf uses the last value.
+    /// Appends the time field to the serialized command. Appending is cheaper than serializing the command again. If a
+    /// field occurs twice, Protobuf uses the last value.
     /// </summary>
     public static void Set(CommandTicket ticket, long unixMs)
     {

@@ -5,12 +5,12 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Handles requests to raise the group's feature level, which an operator sends to confirm an upgrade. This class runs
-/// on the leader.
+/// Handles requests to raise the group's feature level. An operator sends such a request to confirm an upgrade. This
+/// class runs on the leader.
 /// </summary>
 /// <remarks>
 /// Until the level is raised, every silo can be downgraded to the previous version. A member that does not support the
-/// new level would stop, so the leader first checks the level that each member reports (safety rule 25).
+/// new level would stop. The leader therefore first checks which level each member supports (safety rule 25).
 /// </remarks>
 internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peers, CommandResponses responses)
 {
@@ -22,8 +22,8 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     public void Propose()
     {
-        // If a member has not responded recently, delay the decision by up to an election timeout. This leader may be
-        // new, and hears from all live members within one or two heartbeats.
+        // If a member has not responded recently, delay the decision by up to an election timeout. A newly elected
+        // leader needs one or two heartbeats to receive responses from all live members.
         if (_tickets.Count == 0
             || (MemberWhere(peer => !peers.RespondsNow(peer)) is not null && replica.NowUs < AskedUs(_tickets[0]) + replica.Options.ElectionTimeoutUs))
         {
@@ -80,7 +80,7 @@ internal sealed class FeatureLevelRaises(ReplicaContext replica, HeardPeers peer
 
     /// <summary>
     /// Returns whether a membership change is in the log but not yet applied. The feature level must not be raised
-    /// then, because a joining peer may not support the new level.
+    /// during such a change, because a joining peer may not support the new level.
     /// </summary>
     private bool IsMembershipChanging() => replica.UnappliedEntries().Any(entry => entry.Type != EntryType.Normal);
 

@@ -3,8 +3,9 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks, for each other peer, the epoch of its current activation, the time of its last message, and the feature
-/// level and state hash that it last reported. A stored report is always from the peer's latest activation.
+/// Tracks information about the other peers in the group. For each peer, this class stores the epoch of the peer's
+/// current activation, the time of the peer's last message, and the peer's last report. A report contains a feature
+/// level and a state hash. A stored report is always from the peer's latest activation.
 /// </summary>
 internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
 {
@@ -20,7 +21,10 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     /// <summary>Returns the latest known epoch of a peer, or 0 if none is known.</summary>
     public long EpochOf(PeerId peer) => _activations.EpochOf(peer);
 
-    /// <summary>Records a newer activation of a peer and discards the report of the previous one.</summary>
+    /// <summary>
+    /// Records a newer activation of a peer. Discards the feature level and state hash that the previous activation
+    /// reported.
+    /// </summary>
     public void RecordNewActivation(PeerId peer, long epoch)
     {
         _activations.Record(peer, epoch);
@@ -39,8 +43,8 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
     }
 
     /// <summary>
-    /// Resets the response times when this replica is elected leader. Every voter is assumed to be responsive until it
-    /// has had time to respond.
+    /// Resets each voter's last-response time when this replica is elected leader. Every voter is assumed to be
+    /// responsive until the voter has had time to respond.
     /// </summary>
     public void Elected()
     {
@@ -65,14 +69,14 @@ internal sealed class HeardPeers(ReplicaContext replica, StateChecks checks)
         || (HeardUs(peer) is { } heardUs && replica.NowUs - heardUs <= replica.Options.ElectionTimeoutUs);
 
     /// <summary>
-    /// Returns whether a peer has actually responded recently, and is not only assumed responsive by a newly elected
-    /// leader.
+    /// Returns whether a recent response was actually received from a peer. A newly elected leader assumes that all
+    /// voters are responsive, but that assumption does not count here.
     /// </summary>
     public bool IsKnownToRespond(PeerId peer) => RespondsNow(peer) && !_unheardSinceElection.Contains(peer);
 
     /// <summary>
-    /// Returns the latest time such that a quorum of voters has responded to this replica at or after that time, in the
-    /// current term.
+    /// Returns when this replica last had contact with a quorum in the current term. A quorum of voters has responded
+    /// at or after the returned time.
     /// </summary>
     public long QuorumHeardUs() => replica.Raft.Configuration.Voters.CommittedIndex(
         peer => peer == replica.Key.Peer ? replica.NowUs : _heardUs.TryGetValue(peer, out long heard) ? heard : long.MinValue / 2);

@@ -6,8 +6,8 @@ namespace Coordinator.Replica;
 
 /// <summary>Handles membership change requests on the group's leader.</summary>
 /// <remarks>
-/// This type checks what only the leader knows, which is whether peers respond and how far they have caught up. Whether
-/// a change is valid for the membership is decided when it is applied.
+/// This class performs the checks that only the leader can perform: whether the peers are responding, and how far they
+/// have caught up. Whether the change itself is valid is checked later, when its log entry is applied.
 /// </remarks>
 internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peers, Quiescence quiescence, CommandResponses responses)
 {
@@ -47,21 +47,22 @@ internal sealed class PeerChangeRequests(ReplicaContext replica, HeardPeers peer
             if (one.ChangeCase == PeerChange.ChangeOneofCase.Promote && !HasCaughtUp(new PeerId(one.Promote)))
                 return ErrorCode.PeerNotCaughtUp;
         }
-        // Reject the change unless a majority of the resulting voters is responding now. A newly added voter has empty
-        // storage and cannot respond yet, so it does not count.
+        // Reject the change unless a majority of the new voter set is responding now. A newly added voter does not
+        // count as responding, because it has empty storage and cannot respond yet.
         return VotersAfter(change) is not { } voters || IsMajority(voters, peers.RespondsNow) ? null : ErrorCode.QuorumAtRisk;
     }
 
     /// <summary>
-    /// Returns whether a membership change must wait because its quorum depends on voters that this newly elected
-    /// leader has not heard from yet. The wait lasts for at most an election timeout.
+    /// Returns whether a membership change must wait for responses from more voters. A newly elected leader may not
+    /// have received responses from a majority of the new voter set yet. The wait lasts for at most an election
+    /// timeout.
     /// </summary>
     private bool NeedsUnheardVoters(CommandTicket ticket) =>
         VotersAfter(ticket.Command.ChangePeers) is { } voters && IsMajority(voters, peers.RespondsNow) && !IsMajority(voters, peers.IsKnownToRespond);
 
     /// <summary>
-    /// Returns the voters after a change, or <see langword="null"/> if they do not change and the quorum is therefore
-    /// not at risk.
+    /// Returns the voters after a membership change. Returns <see langword="null"/> if the voters stay the same,
+    /// because such a change cannot put the quorum at risk.
     /// </summary>
     private IReadOnlyList<PeerId>? VotersAfter(ChangePeers change)
     {

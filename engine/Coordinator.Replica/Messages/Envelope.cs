@@ -5,12 +5,15 @@ namespace Coordinator.Replica;
 
 /// <summary>A Raft message together with the identity of the sending activation (safety rule 5).</summary>
 /// <remarks>
-/// <see cref="ReceiverEpoch"/> identifies the activation for which the message is intended. A response to an earlier
-/// activation is dropped, because a late vote could otherwise elect a candidate based on log entries that it no longer
-/// has. If the epoch is later than the recipient's own, a newer activation may have taken over from the recipient.
+/// <see cref="ReceiverEpoch"/> identifies the activation for which the message is intended. The recipient drops
+/// responses that are addressed to an earlier activation. Otherwise, a late vote could elect a candidate based on log
+/// entries that the candidate has since lost. If the message is addressed to a later epoch, a newer activation may have
+/// replaced the recipient.
 /// </remarks>
 /// <param name="Epoch">The epoch of the sender's activation.</param>
-/// <param name="ReceiverEpoch">The recipient's latest epoch that the sender knows, or 0 if none.</param>
+/// <param name="ReceiverEpoch">
+/// The recipient's latest epoch as known to the sender, or 0 if the sender knows no epoch.
+/// </param>
 /// <param name="Report">The sender's supported feature level and latest state hash.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Envelope(
@@ -24,19 +27,21 @@ public sealed record Envelope(
     Message Message)
 {
     /// <summary>
-    /// The last index that the sender knows to be committed. The term of that entry is <see cref="CommitTerm"/>.
+    /// The last log index that the sender knows to be committed. The term of that log entry is
+    /// <see cref="CommitTerm"/>.
     /// </summary>
     /// <remarks>
-    /// Any peer can send this value, so a peer without a leader can still learn which entries are committed. This is
-    /// needed when the only peer that knows that a membership change was committed has since left the group.
+    /// Any peer can send this value, so a peer without a leader can still learn which entries are committed. For
+    /// example, only one peer might know that a membership change was committed, and that peer might have left the
+    /// group.
     /// </remarks>
     public long CommitIndex { get; init; }
 
     public Term CommitTerm { get; init; }
 
     /// <summary>
-    /// The sequence number of the sender's last durable write on which a vote or acknowledgment can depend. Recipients
-    /// record it, so that a rollback of the sender's storage can be detected later.
+    /// The sequence number of the sender's last durable write that a vote or acknowledgment may rely on. Recipients
+    /// record this number, so that they can later detect a rollback of the sender's storage.
     /// </summary>
     public long PromisedWriteSeq { get; init; }
 
@@ -48,8 +53,8 @@ public sealed record Envelope(
     public bool AtRest { get; init; }
 
     /// <summary>
-    /// The leader's current log time in microseconds, from which the next leader continues (safety rule 10). It is 0 if
-    /// the sender is not a leader or runs an earlier version.
+    /// The leader's current log time, in microseconds. The next leader continues counting from this value (safety rule
+    /// 10). The value is 0 if the sender is not a leader or runs an earlier version.
     /// </summary>
     public long ClockUs { get; init; }
 
@@ -62,13 +67,12 @@ public sealed record Envelope(
     public StorageAnswer? StorageAnswer { get; init; }
 }
 
-/// <summary>
-/// The information that the leader needs about each member's version and state (safety rules 25 and 9).
-/// </summary>
+/// <summary>A member's report of its version and state to the leader (safety rules 25 and 9).</summary>
 /// <param name="SupportedLevel">The highest feature level that the member can apply.</param>
 /// <param name="CheckIndex">
-/// The index of the last CheckState entry that the member applied, or 0 if it remembers none.
+/// The log index of the last <c>CheckState</c> entry that the member applied, or 0 if the member has no record of such
+/// an entry.
 /// </param>
-/// <param name="CheckHash">The hash of the member's state at that entry.</param>
+/// <param name="CheckHash">The hash of the member's state at that log index.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record PeerReport(int SupportedLevel, long CheckIndex, ulong CheckHash);

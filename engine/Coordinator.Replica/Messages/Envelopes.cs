@@ -19,7 +19,7 @@ internal sealed class Envelopes(ReplicaContext replica, HeardPeers peers, StateC
     };
 
     /// <summary>
-    /// Creates a message that originates in the replica instead of in Raft, with Raft's current term.
+    /// Creates a message that the replica generates itself, outside Raft. The message carries Raft's current term.
     /// </summary>
     public Envelope Of(MessageType type, PeerId to) =>
         Of(new Message { Type = type, From = replica.Key.Peer, To = to, Term = replica.Raft.Term });

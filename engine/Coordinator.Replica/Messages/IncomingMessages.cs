@@ -4,8 +4,8 @@ namespace Coordinator.Replica;
 
 /// <summary>Validates messages from other peers and passes them to Raft.</summary>
 /// <remarks>
-/// Raft never receives a message from a non-member, a message from an activation that has been replaced, or a response
-/// to an earlier activation of this peer (safety rules 1 and 5).
+/// Three kinds of messages never reach Raft (safety rules 1 and 5): messages from non-members, messages from replaced
+/// activations, and responses to an earlier activation of this peer.
 /// </remarks>
 /// <param name="drainRaft">Processes all of Raft's pending output.</param>
 internal sealed class IncomingMessages(
@@ -20,9 +20,10 @@ internal sealed class IncomingMessages(
         Admission admission = peers.Judge(envelope);
         if (admission != Admission.Foreign)
             quiescence.WakeFor(envelope);
-        // A new activation of the sender is asking which of its writes this peer has seen. Record its epoch before
-        // responding, so that late votes and acknowledgments from its earlier activations are ignored from now on.
-        if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsDurabilityMarker)
+        // The sender has a new activation and is asking which of the sender's writes this peer has seen. Record the new
+        // epoch before responding. From then on, this peer ignores late votes and acknowledgments from the sender's
+        // earlier activations.
+        if (admission == Admission.Newer && message.Type == MessageType.StorageQuestion && history.IsLinearization)
             HearNewActivation(envelope);
         bool isTaken = history.Takes(envelope, admission, out string? verdict);
         if (verdict is not null)

@@ -66,8 +66,8 @@ internal sealed class OutgoingMessages(
     }
 
     /// <summary>
-    /// Queues the vote requests of a Raft <c>Ready</c> batch behind all of its writes. Those writes store the term and
-    /// vote that the requests depend on (safety rule 5).
+    /// Queues the vote requests of a Raft <c>Ready</c> batch, so that they are sent only after all storage writes of
+    /// the batch. Those writes store the term and vote that the requests depend on (safety rule 5).
     /// </summary>
     public void EndReady()
     {
@@ -99,7 +99,7 @@ internal sealed class OutgoingMessages(
 
     private void Deliver()
     {
-        // Copy the list first, because processing a message can release more.
+        // Copy the list first, because processing one message can add more messages to the list.
         DeferredMessage[] deferred = [.. _released];
         _released.Clear();
         foreach (DeferredMessage message in deferred)

@@ -3,26 +3,28 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Lets an idle group quiesce, which means that its replicas stop their timers and heartbeats until the next request
+/// Lets an idle group quiesce. A quiesced group's replicas stop their timers and heartbeats until the next request
 /// (safety rule 24).
 /// </summary>
 /// <remarks>
-/// A leader that has had no requests for a while proposes to quiesce in its heartbeats. A follower that agrees says so
-/// in its response and quiesces. The leader quiesces only after all followers have. A quiesced replica has nothing
-/// pending in its state or its storage. Any input other than these heartbeats and responses wakes it. The time spent
-/// quiesced never counts as time in which a peer was unresponsive.
+/// When the leader has had no requests for a while, its heartbeats propose that the group quiesce. A follower that
+/// agrees reports its agreement in the heartbeat response and quiesces. The leader quiesces only after all followers
+/// have quiesced. A quiesced replica has no pending work in its state or its storage. Any input wakes the replica,
+/// except for these heartbeats and responses. Time spent quiesced is ignored when a replica decides whether a peer is
+/// unresponsive.
 /// </remarks>
 /// <param name="woken">
-/// Called when the replica wakes, before other peers are notified, so that timers can exclude the time spent quiesced.
+/// Called when the replica wakes, before other peers are notified. The callback lets timers exclude the time spent
+/// quiesced.
 /// </param>
 internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envelopes envelopes, Action woken)
 {
     private readonly QuiescenceAgreement _agreement = new();
 
     /// <summary>
-    /// The messages that wake the other peers from their idle state. They are sent even if the current replica turn
-    /// fails, because nothing else would wake those peers. This is safe because the messages depend only on state from
-    /// before the turn.
+    /// The messages that wake the other peers from their idle state. These messages are sent even if the current
+    /// replica turn fails, because nothing else would wake those peers. Sending them is safe, because they depend only
+    /// on state from before the turn.
     /// </summary>
     private readonly List<Envelope> _calls = [];
 
@@ -58,14 +60,14 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     }
 
     /// <summary>
-    /// Restarts the idle time that must pass before the replica can quiesce. A client that was just served may send
-    /// more requests.
+    /// Restarts the idle period that must pass before the replica can quiesce (stop its timers). The delay is useful
+    /// because a client that was just served may send more requests.
     /// </summary>
     public void StayAwake() => _busyUs = replica.NowUs;
 
     /// <summary>
-    /// Wakes a quiesced replica when a message arrives, unless the message is a heartbeat or heartbeat response that
-    /// only proposes or agrees to quiesce.
+    /// Wakes a quiesced (idle) replica when a message arrives. Heartbeats that only propose quiescing, and responses
+    /// that only agree to it, do not wake the replica.
     /// </summary>
     public void WakeFor(Envelope envelope)
     {
@@ -78,7 +80,10 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
             Wake(byLeader: message.Type == MessageType.Heartbeat);
     }
 
-    /// <summary>Records whether a message of the current term proposes or agrees to quiesce the group.</summary>
+    /// <summary>
+    /// Records whether a message proposes or agrees that the idle group stop its timers (quiesce). The message must
+    /// belong to the current Raft term.
+    /// </summary>
     public void Hear(Envelope envelope) => _agreement.Hear(envelope, replica.Raft.IsLeader);
 
     /// <summary>
@@ -95,8 +100,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     }
 
     /// <summary>
-    /// Decides whether the replica quiesces or stays quiesced. This is the last step of a turn before
-    /// <see cref="CallOthers"/>.
+    /// Decides whether the replica quiesces (stops its timers) or stays quiesced. Call this method at the end of a
+    /// replica turn, just before <see cref="CallOthers"/>.
     /// </summary>
     /// <param name="isAtRest">Whether the replica has no work and no pending storage operations.</param>
     public void EndTurn(bool isAtRest)
@@ -117,8 +122,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
     }
 
     /// <summary>
-    /// Wakes the replica and discards all agreements to quiesce. Called after this replica's role or its leader has
-    /// changed, or the Raft node was recreated.
+    /// Wakes the replica and discards all agreements to quiesce. Called when this replica's role changes, when the
+    /// leader changes, or when the Raft node is recreated.
     /// </summary>
     public void Restart()
     {
@@ -162,8 +167,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
         woken();
         if (replica.Raft.IsLeader)
             CallFollowers();
-        // Wake the leader too. A quiesced leader sends no heartbeats, so this follower would otherwise assume that it
-        // has failed.
+        // Wake the leader too. A quiesced leader sends no heartbeats, so this follower would otherwise assume that the
+        // leader has failed.
         else if (!byLeader && !replica.Raft.Leader.IsNone)
             CallLeader();
     }
@@ -208,8 +213,8 @@ internal sealed class Quiescence(ReplicaContext replica, HeardPeers peers, Envel
 
     /// <summary>
     /// Returns whether this follower agrees to the leader's proposal to quiesce. The follower must have been idle for
-    /// an election timeout. That gives the host time to learn who the leader is, so that it can wake this follower if
-    /// the leader fails.
+    /// an election timeout. That delay gives the host time to learn which peer is the leader. The host can then wake
+    /// this follower if the leader fails.
     /// </summary>
     private bool Agrees() => replica.Options.QuiesceElections > 0 && !replica.Raft.IsLeader
         && _agreement.Asked is { } asked && IsAsKnown(asked)

@@ -3,9 +3,9 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks which peers have agreed to stop their timers while the group is idle, which is called quiescing (safety rule
-/// 24). The leader proposes it in heartbeats, and each follower agrees in its responses. Any request to the group
-/// invalidates earlier agreements.
+/// Tracks which peers have agreed to quiesce, which means to stop their timers while the group is idle (safety rule
+/// 24). The leader sends the proposal to quiesce in its heartbeats. Each follower agrees in its heartbeat responses.
+/// Any request to the group invalidates earlier agreements.
 /// </summary>
 internal sealed class QuiescenceAgreement
 {
@@ -18,8 +18,8 @@ internal sealed class QuiescenceAgreement
     public bool IsAsking { get; private set; }
 
     /// <summary>
-    /// The leader's heartbeat that proposed to quiesce, if that heartbeat was the last message in the current replica
-    /// turn. Otherwise, <see langword="null"/>.
+    /// The heartbeat in which the leader proposed to quiesce. The value is <see langword="null"/> unless that heartbeat
+    /// was the last message received in the current replica turn.
     /// </summary>
     public Message? Asked { get; private set; }
 
@@ -33,7 +33,10 @@ internal sealed class QuiescenceAgreement
         IsAsking = isAsking;
     }
 
-    /// <summary>Records whether a message of the current term proposes or agrees to quiesce the group.</summary>
+    /// <summary>
+    /// Records whether a message proposes or agrees that the idle group stop its timers (quiesce). The message must
+    /// belong to the current Raft term.
+    /// </summary>
     public void Hear(Envelope envelope, bool isLeader)
     {
         if (envelope.Message.Type == MessageType.HeartbeatResp)

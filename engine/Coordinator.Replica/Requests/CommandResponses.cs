@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks the commands that this replica has appended until their callers receive the outcome. Each command completes
-/// once, and is reported as not executed only if the log proves it (safety rule 15).
+/// Tracks each command that this replica has appended to the log, until the caller receives the outcome. Each command
+/// completes once. A command is reported as not executed only if the log proves that the command was not executed
+/// (safety rule 15).
 /// </summary>
 internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
 {
@@ -21,7 +22,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     private CommandTicket? _applying;
 
     /// <summary>
-    /// The time at which this suspended replica learned that other peers have committed entries that it cannot apply.
+    /// The time at which this replica, while suspended, first learned that the group had committed log entries that the
+    /// replica could not apply.
     /// </summary>
     private long _missesSinceUs = long.MaxValue;
 
@@ -42,8 +44,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Returns whether a command may be a retry of one that was already executed. Such a retry must go through the log,
-    /// so that it gets the original result (safety rule 14).
+    /// Returns whether a command may be a retry of a command that was already executed. Such a retry must be appended
+    /// to the log, so that the caller gets the original result (safety rule 14).
     /// </summary>
     public bool MayHaveHappened(Command command)
     {
@@ -57,7 +59,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
 
     /// <summary>
     /// Removes and returns the pending command that this replica proposed as <paramref name="entry"/>, or
-    /// <see langword="null"/> if there is none. Pending commands whose entries were overwritten by another leader fail.
+    /// <see langword="null"/> if there is no such command. Also fails any pending commands whose log entries another
+    /// leader has overwritten.
     /// </summary>
     public CommandTicket? BeginApplying(in Entry entry)
     {
@@ -67,7 +70,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Completes the pending command and the waiting acquire requests that the applied entry decided.
+    /// Completes the pending command of the log entry that was just applied. Also completes the acquire requests whose
+    /// waits were ended by that entry.
     /// </summary>
     /// <param name="result">The result of the entry that was passed to <see cref="BeginApplying"/>.</param>
     public void Applied(ApplyResult result, ApplyEffects effects)
@@ -82,8 +86,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Fails the pending command whose entry was passed to <see cref="BeginApplying"/>, if there is one, because this
-    /// replica will not apply that entry.
+    /// Fails the pending command, if any, of the log entry that was passed to <see cref="BeginApplying"/>. Called when
+    /// this replica will not apply that entry.
     /// </summary>
     public void FailApplying(string why)
     {
@@ -158,14 +162,14 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Forgets that the group had committed entries that this replica could not apply. Called when the replica's
-    /// service state changes.
+    /// Resets the timer that measures how long this replica has been unable to apply committed log entries. Called when
+    /// the replica's service state changes.
     /// </summary>
     public void ServiceChanged() => _missesSinceUs = long.MaxValue;
 
     /// <summary>
-    /// Records another peer's commit index. A suspended replica applies nothing, so this is the only way it learns that
-    /// the group has advanced.
+    /// Records another peer's commit index. A suspended replica applies no log entries, so it learns about newly
+    /// committed entries only through this method.
     /// </summary>
     public void HearCommitted(long index)
     {
@@ -174,11 +178,13 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
     }
 
     /// <summary>
-    /// Fails the waiting acquire requests of a suspended replica after the group has advanced without it for too long.
+    /// Fails the waiting acquire requests if this replica is suspended and has been unable to apply committed log
+    /// entries for too long.
     /// </summary>
     /// <remarks>
-    /// The group may have granted a lock to one of these requests, and its caller would not learn of it until this
-    /// replica's database is available again. When the caller retries, it gets the result from the leader.
+    /// The group may have granted a lock to one of these requests. The caller would not learn of the grant until this
+    /// replica's database is available again. After the failure, the caller retries and gets the result from the
+    /// leader.
     /// </remarks>
     private void GiveUpWaits()
     {
@@ -214,8 +220,8 @@ internal sealed class CommandResponses(ReplicaContext replica, LogTime time)
         foreach (KeepAliveTicket ticket in batch.Tickets)
         {
             bool alive = replica.State.TryGetSessionTtl(ticket.SessionId, out long ttlUs);
-            // Check again that the caller owns the session. The first check is not sufficient if the entry that creates
-            // the session had not been applied when the keep-alive arrived.
+            // Check again that the caller owns the session. When the keep-alive arrived and was first checked, the log
+            // entry that creates the session may not have been applied yet.
             if (alive && !replica.State.IsOwnSession(ticket.SessionId, ticket.Identity))
             {
                 Reject(ticket, ErrorCode.PermissionDenied);

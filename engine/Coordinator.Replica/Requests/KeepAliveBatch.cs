@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// A command that combines many session keep-alives and lease renewals into one log entry, together with the requests
-/// that the entry completes.
+/// A command that combines many session keep-alives and lease renewals into one log entry. The batch also holds the
+/// pending requests to complete when the entry is applied.
 /// </summary>
 internal sealed class KeepAliveBatch(Command command, IReadOnlyList<KeepAliveTicket> tickets, IReadOnlyList<CommandTicket> renewals)
     : CommandTicket(command, command.ToByteArray())

@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Tracks the pending commands that this replica appended as leader, by log position. It also tracks waiting acquire
-/// requests, by the index of the entry that queued them.
+/// Tracks the pending commands that this replica appended as leader, by log position. Also tracks waiting acquire
+/// requests, by the index of the log entry that queued each request.
 /// </summary>
 /// <remarks>
 /// A pending command matches an applied entry only if both the index and the term are equal. A different term at that
@@ -57,12 +57,12 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// Removes the pending commands whose entries are no longer in the log when this replica becomes the leader again.
-    /// This keeps the queue in log order.
+    /// Removes the pending commands whose entries are no longer in the log. Called when this replica becomes the leader
+    /// again, to keep the queue of pending commands in log order.
     /// </summary>
     /// <remarks>
-    /// The outcome of those commands is still unknown. Until an entry of the new term is committed, a peer that has
-    /// their entries can win an election and commit them (Raft §5.4.2).
+    /// The outcome of the removed commands is still unknown. Until an entry of the new term is committed, another peer
+    /// that has the old entries can win an election and commit those entries (Raft §5.4.2).
     /// </remarks>
     public void DropNotIn(Func<long, Term, bool> logHolds, List<CommandTicket> lost)
     {
@@ -114,8 +114,9 @@ internal sealed class OpenCommands
     }
 
     /// <summary>
-    /// Creates a small placeholder that replaces an overdue command and keeps only its IDs and log position. This saves
-    /// memory, because the entry can stay uncommitted for as long as this peer is partitioned.
+    /// Creates a small placeholder for an overdue command. The placeholder keeps only the command's IDs and log
+    /// position. This saves memory, because the command's log entry can stay uncommitted for as long as this peer is
+    /// cut off by a network partition.
     /// </summary>
     private static CommandTicket TraceOf(CommandTicket ticket) =>
         new(new Command { SessionId = ticket.Command.SessionId, RequestId = ticket.Command.RequestId }, default)

@@ -16,8 +16,8 @@ internal sealed class ReadResponses(
     private readonly List<ReadTicket> _taken = [];
 
     /// <summary>
-    /// The serializable reads that wait for this replica to catch up, oldest first. Their callers have seen a later
-    /// index or request a later revision.
+    /// The serializable reads that wait for this replica to catch up, oldest first. A read waits if the caller has
+    /// already seen a log index, or requests a revision, that this replica has not reached.
     /// </summary>
     private readonly List<QueryTicket> _behind = [];
 
@@ -50,9 +50,10 @@ internal sealed class ReadResponses(
         bool mayRead = !raft.IsLeader || raft.CommittedInCurrentTerm;
         if (raft.Leader.IsNone || !mayRead || rounds.TryBegin(replica.NowUs) is not { } round)
             return;
-        // A leader must confirm in the database that no newer activation has taken over its peer (safety rule 6). If a
-        // follower starts the ReadIndex round, the leader makes that check before it responds. The follower needs no
-        // check of its own, because the entries that it has applied are committed even if it has been taken over.
+        // A leader must confirm in the database that no newer activation has taken over the leader's peer (safety rule
+        // 6). If a follower starts the ReadIndex round, the leader makes that check before responding. The follower
+        // does not check its own activation, because the log entries that the follower has applied remain committed
+        // even after a takeover.
         if (!raft.IsLeader)
             rounds.EpochConfirmed(round);
         else
@@ -82,7 +83,7 @@ internal sealed class ReadResponses(
             else if (ticket is SaveTicket save)
                 replica.Effects.Saved.Add((save, new SaveOutcome(ErrorCode.Ok, "", snapshots.Save())));
             else
-                Response((QueryTicket)ticket);
+                Respond((QueryTicket)ticket);
         }
         _taken.Clear();
     }
@@ -97,7 +98,7 @@ internal sealed class ReadResponses(
                 i++;
                 continue;
             }
-            Response(_behind[i]);
+            Respond(_behind[i]);
             _behind.RemoveAt(i);
         }
     }
@@ -156,13 +157,13 @@ internal sealed class ReadResponses(
 
     /// <summary>
     /// Serves a serializable read from the local state. The read waits if the caller has seen a later state (safety
-    /// rule 23). It also waits if it requests a revision that this replica does not have yet, because a lagging replica
-    /// cannot determine whether that revision exists (safety rule 22).
+    /// rule 23). The read also waits if the requested revision is newer than this replica's state, because a lagging
+    /// replica cannot determine whether that revision exists (safety rule 22).
     /// </summary>
     private void RespondLocally(QueryTicket ticket)
     {
         if (!IsBehind(ticket.Query))
-            Response(ticket);
+            Respond(ticket);
         else if (_behind.Count < MaxBehind)
             _behind.Add(ticket);
         else
@@ -182,8 +183,8 @@ internal sealed class ReadResponses(
     };
 
     /// <summary>
-    /// Rejects a read whose caller has seen a higher log index than the one that a quorum just confirmed. This means
-    /// that the group was rolled back and has lost committed entries.
+    /// Rejects a read because the caller has seen a log index that is higher than the index that a quorum just
+    /// confirmed. Such a mismatch means that the group was rolled back and has lost committed entries.
     /// </summary>
     private void RejectRolledBack(ReadTicket ticket)
     {
@@ -191,7 +192,7 @@ internal sealed class ReadResponses(
         Reject(ticket, ErrorCode.RolledBack);
     }
 
-    private void Response(QueryTicket ticket)
+    private void Respond(QueryTicket ticket)
     {
         QueryAnswer response = replica.State.Query(ticket.Query, time.NowUs);
         response.Position = replica.GetPosition();

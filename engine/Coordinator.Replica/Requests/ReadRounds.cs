@@ -26,7 +26,8 @@ internal sealed class ReadRound(long id, long askedUs, List<ReadTicket> tickets)
     public bool IsConfirmed => ReadIndex >= 0 && EpochConfirmed;
 
     /// <summary>
-    /// Returns a context that is unique within the group, so that the leader can distinguish the rounds of all peers.
+    /// Returns the bytes that identify this ReadIndex round in Raft messages. The value is unique within the group, so
+    /// that the leader can distinguish the rounds of all peers.
     /// </summary>
     public ReadOnlyMemory<byte> Context(PeerId asking, long epoch)
     {
@@ -69,8 +70,9 @@ internal sealed class ReadRounds(long retryUs)
         {
             if (nowUs - current.AskedUs < retryUs)
                 return null;
-            // A message was lost or the latency is high. Repeat the same round, so that a response to any attempt
-            // counts. Every attempt began after the round's reads arrived.
+            // A message was lost or the latency is high. Resend the request with the same round ID, so that a response
+            // to any attempt confirms the round. This is safe because every attempt began after the round's reads
+            // arrived.
             current.AskedUs = nowUs;
             return current;
         }
@@ -82,8 +84,8 @@ internal sealed class ReadRounds(long retryUs)
     }
 
     /// <summary>
-    /// Moves the reads of the current round back to the queue when this replica becomes the leader. A round that it
-    /// started as a follower skipped the epoch check that a leader needs.
+    /// Moves the reads of the current ReadIndex round back to the queue when this replica becomes the leader. If the
+    /// replica started the round as a follower, the round skipped the epoch check that a leader must perform.
     /// </summary>
     public void Restart()
     {
@@ -125,7 +127,8 @@ internal sealed class ReadRounds(long retryUs)
     }
 
     /// <summary>
-    /// Removes all reads that still wait for a quorum, after the leadership or the activation was lost.
+    /// Removes all reads that are still waiting for a quorum. Called after this replica has lost its leadership or its
+    /// activation.
     /// </summary>
     public void TakeUnconfirmed(List<ReadTicket> tickets)
     {
@@ -149,7 +152,8 @@ internal sealed class ReadRounds(long retryUs)
         TakeOverdue(_gathering, nowUs, overdue);
         if (_current is { } current)
             TakeOverdue(current.Tickets, nowUs, overdue);
-        // Confirmed reads can also time out, because a replica whose database is unavailable applies nothing.
+        // Reads in a confirmed ReadIndex round can also time out, because a replica cannot apply log entries while its
+        // database is unavailable.
         foreach (ReadRound round in _confirmed)
             TakeOverdue(round.Tickets, nowUs, overdue);
     }

@@ -29,8 +29,9 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
 
     /// <summary>Whether the command stays pending without a timeout until its outcome is known.</summary>
     /// <remarks>
-    /// Use this for a command that cannot be retried and that the caller may have to undo, which requires its outcome.
-    /// Set the property before submitting the ticket, or during a turn of the replica.
+    /// Set this property if the command cannot be retried and the caller may have to undo the command. To undo a
+    /// command, the caller must know the outcome. Set the property before submitting the ticket, or while the replica
+    /// is processing inputs (a turn).
     /// </remarks>
     public bool AwaitsDecision { get; set; }
 
@@ -43,7 +44,7 @@ public class CommandTicket(Command command, ReadOnlyMemory<byte> payload)
     internal long? UnixMs { get; set; }
 
     /// <summary>
-    /// Replaces the command and its serialized form after the leader has added its wall-clock time to them.
+    /// Replaces the command and its serialized form with copies that include the leader's wall-clock time.
     /// </summary>
     internal void Propose(Command command, ReadOnlyMemory<byte> payload) => (Command, Payload) = (command, payload);
 }
@@ -68,7 +69,10 @@ public class QueryTicket(Query query) : ReadTicket
     public Query Query { get; } = query;
 }
 
-/// <summary>A session's keep-alive that waits for the next batched entry. It is completed exactly once.</summary>
+/// <summary>
+/// A session keep-alive request that waits to be included in the next batched log entry. The request is completed
+/// exactly once.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public class KeepAliveTicket(long sessionId, Identity? identity = null)
 {

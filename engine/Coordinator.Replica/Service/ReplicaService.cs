@@ -61,8 +61,8 @@ internal sealed class ReplicaService(
     }
 
     /// <summary>
-    /// Takes the replica out of service in the middle of a replica turn. The messages and writes of that turn are
-    /// discarded.
+    /// Takes the replica out of service while the replica is processing a batch of inputs (a turn). The messages and
+    /// writes of that turn are discarded.
     /// </summary>
     public void TakeOut(ServiceState state, string why)
     {
@@ -71,7 +71,9 @@ internal sealed class ReplicaService(
         _isTakenOut = true;
     }
 
-    /// <summary>Stops the replica after an exception aborted a replica turn.</summary>
+    /// <summary>
+    /// Stops the replica after an exception interrupted the processing of a batch of inputs (a turn).
+    /// </summary>
     public void Break(string why)
     {
         replica.Effects.DropWork();
@@ -80,8 +82,9 @@ internal sealed class ReplicaService(
     }
 
     /// <summary>
-    /// Discards the messages and writes of the current replica turn if <see cref="TakeOut"/> was called during it. Call
-    /// this method before the final steps of the turn, which run even if the replica is out of service.
+    /// Discards the pending messages and writes if <see cref="TakeOut"/> was called during the current batch of inputs
+    /// (the turn). Call this method before the final steps of the turn. Those steps run even if the replica is out of
+    /// service.
     /// </summary>
     public void DropWorkIfTakenOut()
     {

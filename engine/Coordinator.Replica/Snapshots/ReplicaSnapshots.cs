@@ -27,8 +27,8 @@ internal sealed class ReplicaSnapshots
     public void ForgetSent() => _sent.Clear();
 
     /// <summary>
-    /// Reports timed-out snapshots as failed, so that they are sent again. Nothing else detects the loss of a snapshot
-    /// or its response. Called once per tick.
+    /// Reports timed-out snapshot transfers to Raft as failed, so that the snapshots are sent again. This timeout is
+    /// the only way to detect a lost snapshot or a lost response. Called once per tick.
     /// </summary>
     public void ReportLost()
     {
@@ -38,8 +38,8 @@ internal sealed class ReplicaSnapshots
     }
 
     /// <summary>
-    /// Prevents compaction of the log entries that followers still need after the snapshots that were sent to them.
-    /// Call this method before the log is compacted.
+    /// Protects log entries from compaction if a follower still needs them to catch up after receiving a snapshot. Call
+    /// this method before the log is compacted.
     /// </summary>
     public void RetainEntriesForFollowers() => _replica.Writes.NeededFrom = _replica.IsLeader
         ? _sent.NeededFrom(_replica.Raft.GetStatus(), _replica.Options.TailEntries, HasRespondedRecently)

@@ -70,7 +70,7 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
         }
     }
 
-    /// <summary>Releases the cached snapshot if none is in flight. Called once per tick.</summary>
+    /// <summary>Releases the cached snapshot if no snapshot transfer is in progress. Called once per tick.</summary>
     public void ForgetUnused()
     {
         if (_sent.Count == 0)
@@ -78,12 +78,12 @@ internal sealed class SentSnapshots(SnapshotTaker taker)
     }
 
     /// <summary>
-    /// Returns a snapshot of the applied state to send to a follower. Only a leader sends snapshots, and its log has
-    /// all committed entries after the snapshot.
+    /// Returns a snapshot of the applied state to send to a follower. Only a leader sends snapshots, and the leader's
+    /// log has all committed entries after the snapshot.
     /// </summary>
     /// <remarks>
-    /// The previous snapshot is reused if the log still contains the entries after it and the membership has not
-    /// changed since. Otherwise, an unreachable follower would cause a new snapshot at every heartbeat.
+    /// The previous snapshot is reused if the log still contains all later entries and the membership has not changed
+    /// since that snapshot. Without this reuse, an unreachable follower would cause a new snapshot at every heartbeat.
     /// </remarks>
     public Snapshot Next(CoordinationState state, long firstIndex, long membershipIndex)
     {

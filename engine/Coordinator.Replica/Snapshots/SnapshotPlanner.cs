@@ -4,10 +4,10 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Replica;
 
-/// <summary>Decides when a snapshot is due and tracks it until it is stored.</summary>
+/// <summary>Decides when a snapshot is due, and tracks the snapshot until it is stored.</summary>
 /// <remarks>
-/// Only one snapshot is written at a time. Its chunks are written only after the local log has durably stored the
-/// snapshot's last entry with the same term (safety rule 8).
+/// Only one snapshot is written at a time. A snapshot's chunks are written only after the durable local log contains
+/// the snapshot's last entry, with a matching term (safety rule 8).
 /// </remarks>
 internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer stored, long epoch, long appliedIndex)
 {
@@ -16,9 +16,9 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private long _writingId;
     private long _lastId;
 
-    // The number of entries applied since the last snapshot. It includes the entries that earlier activations applied,
-    // because those are not applied (and counted) again. Otherwise, repeated database failures could postpone the
-    // snapshot forever, and the log would grow without bound.
+    // The number of log entries applied since the last snapshot. The initial value counts the entries that earlier
+    // activations applied, because this activation does not apply those entries again. If the count restarted at zero,
+    // repeated database failures could postpone the snapshot forever, and the log would grow without bound.
     private long _entries = appliedIndex - stored.Index;
     private long _bytes;
     private long _lastBytes = stored.Bytes;
@@ -71,8 +71,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     private static bool IsDurable(Snapshot snapshot, MemoryStorage log) => log.TermAt(snapshot.Index) == snapshot.Term;
 
     /// <summary>
-    /// Starts to write a snapshot that was received from the leader. Any local snapshot in progress is abandoned, and
-    /// its chunks are no longer used.
+    /// Starts to write a snapshot that was received from the leader. If a local snapshot is being written, that write
+    /// is abandoned and its chunks are no longer used.
     /// </summary>
     public SnapshotBytes? TryBeginInstall(Snapshot install)
     {
@@ -99,8 +99,8 @@ internal sealed class SnapshotPlanner(ReplicaOptions options, SnapshotPointer st
     }
 
     /// <summary>
-    /// Abandons a snapshot whose write failed. A snapshot of the local state is taken again when the next one is due.
-    /// The write of a snapshot from the leader is restarted.
+    /// Abandons a snapshot whose write failed. A local snapshot is not retried until the next snapshot is due. A
+    /// snapshot from the leader is written again from the beginning.
     /// </summary>
     public void Failed(long id)
     {

@@ -6,8 +6,7 @@ namespace Coordinator.Replica;
 
 /// <summary>
 /// Takes snapshots of the replicated state. A snapshot is serialized on first use, while the state continues to change.
-/// A snapshot for a follower is serialized into one array, whose initial size is slightly larger than the previous
-/// snapshot.
+/// A snapshot for a follower is serialized into one array. The array starts slightly larger than the previous snapshot.
 /// </summary>
 internal sealed class SnapshotTaker
 {

@@ -4,15 +4,15 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Collects the side effects of applying log entries, in addition to their results. Applying an entry only appends to
-/// the lists, so the caller must clear them.
+/// Collects the side effects of applying log entries. Applying an entry only appends to the lists of effects, so the
+/// caller must clear the lists.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ApplyEffects
 {
     /// <summary>
-    /// The waiting acquire requests from earlier entries that were granted, timed out, were canceled or ended with
-    /// their session.
+    /// The acquire requests that were queued by earlier log entries and have now stopped waiting. A wait ends when the
+    /// request is granted, times out or is canceled, or when its session ends.
     /// </summary>
     public List<WaitEnded> WaitsEnded { get; } = [];
 
@@ -42,8 +42,8 @@ public sealed class ApplyEffects
     internal List<JobAhead> JobsAhead { get; } = [];
 
     /// <summary>
-    /// The IDs of the sessions whose job subscriptions changed, because the session registered a job or a new schedule,
-    /// or lost its registration.
+    /// The IDs of the sessions whose job subscriptions changed. A subscription changes when the session registers a job
+    /// or a new schedule, or loses a job registration.
     /// </summary>
     internal List<long> JobsFollowed { get; } = [];
 
@@ -87,7 +87,7 @@ public enum SessionEndReason
     /// <summary>The client closed the session.</summary>
     Closed,
 
-    /// <summary>A new access policy does not allow the owner to have a session.</summary>
+    /// <summary>A new access policy no longer allows the session's owner to have a session.</summary>
     Revoked,
 }
 

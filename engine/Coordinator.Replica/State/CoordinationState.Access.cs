@@ -3,8 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Enforces the access policy that is current at each entry's position in the log (safety rule 28). The entry that
-/// changes the policy also ends the sessions, waits and grants that the new policy forbids.
+/// Enforces the access policy (safety rule 28). Each log entry is checked against the policy that is in effect when the
+/// entry is applied. An entry that changes the policy also ends the sessions, waiting requests and grants that the new
+/// policy forbids.
 /// </summary>
 public sealed partial class CoordinationState
 {
@@ -17,14 +18,14 @@ public sealed partial class CoordinationState
     internal AuditLog Audit { get; } = new();
 
     /// <summary>
-    /// Checks a command against the access policy that is in effect when the command is applied. The policy at the time
-    /// when it was proposed does not matter (safety rule 28).
+    /// Checks a command against the access policy that is in effect when the command is applied, not when the command
+    /// was proposed (safety rule 28).
     /// </summary>
     private ErrorCode FindForbidden(Command command) => AccessChecks.Check(Access, command);
 
     /// <summary>
-    /// Returns the principal that will own the session or lease that a command creates. If the command has no identity,
-    /// as is the case below the feature level for access control, only the caller's name is used.
+    /// Returns the owner for the session or lease that a command creates. If the command has no identity, only the
+    /// caller's name is used. Commands have no identity when the group's feature level does not support access control.
     /// </summary>
     private Principal OwnerOf(Command command) => command.Identity is not null
         ? Access.PrincipalOf(command.Identity)
@@ -51,8 +52,9 @@ public sealed partial class CoordinationState
     private ExceededQuota? FindExceededBySession(Principal owner) => Quotas.FindExceeded(owner, quotas => quotas.CountSession(owner, 1));
 
     /// <summary>
-    /// Returns the owner for a new lease. Below the feature level for access control, the owner is always anonymous.
-    /// Snapshots at those levels do not store lease owners, and all replicas must have the same state (safety rule 25).
+    /// Returns the owner for a new lease. The owner is always anonymous if the group's feature level does not support
+    /// access control. Snapshots at such levels do not store lease owners, and all replicas must have the same state
+    /// (safety rule 25).
     /// </summary>
     private Principal LeaseOwnerOf(Command command) =>
         FeatureLevel >= FeatureLevels.AccessRights ? OwnerOf(command) : Access.PrincipalOf(identity: null);
@@ -87,8 +89,8 @@ public sealed partial class CoordinationState
                 $"This policy would prevent the caller \"{command.Identity?.Name}\" from changing it again. "
                 + $"{remedy} the operator token, which is in the server's data directory.");
         }
-        // Write an audit record, also when the change disables the policy. Write it first, so that it precedes the
-        // records of any sessions and keys that the new policy removes.
+        // Write an audit record even if the change disables the policy. This record must precede the audit records of
+        // any sessions and keys that the new policy removes.
         if (policy.Enabled || IsRecorded(context))
             Audit.Add(command.Identity, "", new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
         Access.Replace(policy);
@@ -141,9 +143,9 @@ public sealed partial class CoordinationState
         && Holdings.FindLease(renew.Name, renew.LeaseId) is not null && !IsLeaseOfOther(renew.Name, renew.LeaseId, command);
 
     /// <summary>
-    /// Returns whether a command does nothing but renew a lease that its caller owns. Such a command can be combined
-    /// into a batched keep-alive entry, which carries no identities. This is safe because the lease ends if its owner
-    /// loses permission first (safety rule 28).
+    /// Returns whether a command only renews a lease that its caller owns. Such a command can be merged into a batched
+    /// keep-alive log entry, which stores no caller identities. Omitting the identity is safe because a lease ends as
+    /// soon as its owner loses permission to hold it (safety rule 28).
     /// </summary>
     internal bool OnlyExtends(Command command) => command is { RenewLease: { } renew, SessionId: 0, RequestId: 0 }
         && Holdings.FindLease(renew.Name, renew.LeaseId)?.Lease!.Owner is { } owner

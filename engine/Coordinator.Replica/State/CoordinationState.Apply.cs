@@ -33,12 +33,14 @@ public sealed partial class CoordinationState
     public ApplyResult Apply(long index, Term term, long stampUs, Command? command, ApplyEffects effects, long? unixMs = null) =>
         Apply(index, term, stampUs, command, change: null, effects, unixMs);
 
-    /// <summary>Applies a membership entry.</summary>
+    /// <summary>Applies a log entry that changes the membership.</summary>
     /// <param name="command">
-    /// The command in the entry's context, or <see langword="null"/> if Raft itself leaves a joint configuration.
+    /// The command that is stored in the context field of the change, or <see langword="null"/> if Raft created the
+    /// entry to leave a joint configuration.
     /// </param>
     /// <param name="change">
-    /// The change. It must be applied to Raft if and only if this call sets <see cref="ApplyEffects.PeersChanged"/>.
+    /// The membership change. The caller must apply the change to Raft if and only if this call sets
+    /// <see cref="ApplyEffects.PeersChanged"/>.
     /// </param>
     /// <inheritdoc cref="Apply(long,Term,long,Command?,ApplyEffects,long?)"/>
     public ApplyResult Apply(
@@ -78,12 +80,12 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Handles a retry of an acquire request that is still waiting, but whose request ID is now considered stale. The
-    /// retry is reported as queued, so that the request keeps its place in the queue (safety rule 16).
+    /// Handles a retry of an acquire request that is still waiting although its request ID has become stale. The retry
+    /// is reported as queued, so that the request keeps its place in the queue (safety rule 16).
     /// </summary>
     /// <remarks>
-    /// Only the response changes. The replicated state and its hash still record a rejection, as they do in every
-    /// version.
+    /// This method changes only the response. The replicated state and its hash still record the retry as rejected, as
+    /// they do in every Coordinator version.
     /// </remarks>
     private ApplyResult? ResumeWait(Command command) =>
         command.AcquireLock is { } acquire && Sessions.Find(command.SessionId)?.FindClaimByRequest(command.RequestId) is { IsHolding: false } wait
@@ -128,22 +130,23 @@ public sealed partial class CoordinationState
     }
 
     /// <summary>
-    /// Returns whether a command is a retry of a known request, so that applying it would only return the earlier
-    /// result or <c>RequestIdStale</c>. After <c>RequestIdStale</c>, the original acquire request may still be waiting,
-    /// and the caller must cancel it (safety rule 16).
+    /// Returns whether a command is a retry of a known request. Applying such a command would only return the earlier
+    /// result or <c>RequestIdStale</c>. After <c>RequestIdStale</c>, the original acquire request might still be
+    /// waiting, and the caller must cancel that request (safety rule 16).
     /// </summary>
     internal bool KnowsRequestOf(Command command) =>
         command.RequestId < Sessions.Find(command.SessionId)?.Requests.AnsweredBelow || TryGetStoredResult(command, out _);
 
     /// <summary>
-    /// Returns whether a command would only return the session or lease that an earlier attempt created.
+    /// Returns whether a command repeats the nonce of an existing session or lease. Applying such a command would only
+    /// return that session or lease.
     /// </summary>
     internal bool KnowsNonceOf(Command command) =>
         (command.CreateSession is { } create && Sessions.FindRepeated(create) is not null)
         || (command.AcquireLease is { } acquire && Holdings.FindRepeated(acquire) is not null);
 
-    // Ends the sessions, waits, leases and other objects whose deadlines have passed, ordered by deadline and then by
-    // ID. Nothing is granted until all of them have ended (safety rule 17).
+    // Ends the sessions, waiting requests, leases and other items whose deadlines have passed. The items are processed
+    // by deadline and then by ID. Freed resources are granted only after all expired items have ended (safety rule 17).
     private void ExpireDueItems(in ApplyContext context)
     {
         while (_due.PeekDue(context.LogTimeUs) is { } item)
@@ -170,8 +173,8 @@ public sealed partial class CoordinationState
 
     private ApplyResult Execute(Command command, in ApplyContext context)
     {
-        // Validate the command again. The leader has already done so, but it may run a different version, and the
-        // result must not depend on that.
+        // Validate the command again. The leader has already validated it, but the leader might run a different
+        // Coordinator version, and the result must not depend on the leader's version.
         if (CommandRules.Check(command) is { } rejection)
             return Reject(rejection.Code, rejection.Message);
         if (command.SessionId != 0)
@@ -187,7 +190,7 @@ public sealed partial class CoordinationState
             case Command.OperationOneofCase.EndAccessToken:
                 return EndAccessToken(command, context);
             // Reject a request that reuses the nonce of another owner's session or lease. The caller must not receive
-            // that session or lease, and a second one with the same nonce must not be created.
+            // that session or lease, and two sessions or leases must not have the same nonce.
             case Command.OperationOneofCase.CreateSession
                 when Sessions.FindRepeated(command.CreateSession) is { } known && !Access.IsOwn(known.Owner, command.Identity):
             case Command.OperationOneofCase.AcquireLease
@@ -296,8 +299,8 @@ public sealed partial class CoordinationState
             ClaimPart? entered = stored.Result.Holds > 0 ? session.FindReentry(command.RequestId) : null;
             return HoldingTable.WithCurrentState(stored.Result with { IsKept = isKept }, entered, command.RequestId).ToApplyResult(stored.WaitIndex);
         }
-        // These two operations store no result of their own, so the limit on open requests does not apply to them. A
-        // cancellation stores its result under the ID of the canceled acquire request.
+        // CancelWait and EndSession store no result under their own request IDs, so the limit on open requests does not
+        // apply to them. CancelWait stores its result under the ID of the canceled acquire request.
         bool isStored = command.OperationCase
             is not (Command.OperationOneofCase.CancelWait or Command.OperationOneofCase.EndSession);
         if (isStored && !Holdings.HasRoomFor(command, fingerprint, session, context))
@@ -398,8 +401,8 @@ public sealed partial class CoordinationState
         var change = new AuditedChange("force-release", command.ForceRelease.Name);
         if (context.Level < FeatureLevels.TimesOfDay)
             return Recorded(result, command, change, context);
-        // Write one audit record for each released grant. Its OldVersion field holds the ID of the affected session, or
-        // the fencing token if the grant was a lease.
+        // Write one audit record for each released grant. The record's OldVersion field contains the ID of the affected
+        // session, or the fencing token if the grant was a lease.
         foreach (ForcedReleaseRecord forced in ForcedReleases.OfEntry(context.Index))
             Record(command, change with { OldVersion = forced.SessionId != 0 ? forced.SessionId : forced.Token }, context);
         return result;
@@ -429,8 +432,8 @@ public sealed partial class CoordinationState
         return result;
     }
 
-    // An acquire request can be queued and then granted by the same log entry, if that entry also ended the previous
-    // holder's grant. In that case, return the grant as the result. The end of the wait also appears in the effects.
+    // One log entry can queue an acquire request and then grant it, if that entry also ended the previous holder's
+    // grant. In that case, return the grant as the result. ApplyEffects.WaitsEnded also lists the request.
     private static ApplyResult FinalIfEnded(ApplyResult queued, ApplyEffects effects, int waitsBefore)
     {
         for (int i = waitsBefore; i < effects.WaitsEnded.Count; i++)

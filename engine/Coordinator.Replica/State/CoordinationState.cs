@@ -94,8 +94,9 @@ public sealed partial class CoordinationState
     public long LogTimeUs { get; private set; }
 
     /// <summary>
-    /// The wall-clock time of the last entry that carried one, or 0 if none has. It comes from the leader's silo and is
-    /// only for display, because that clock can be wrong or be set back.
+    /// The most recent wall-clock time that a log entry contained, or 0 if no entry has contained a time. The time
+    /// comes from the clock of the leader's silo. It is only for display, because that clock can be wrong or be set
+    /// back.
     /// </summary>
     public long UnixMs { get; private set; }
 
@@ -137,14 +138,15 @@ public sealed partial class CoordinationState
     public long Bytes => Config.Bytes + Config.History.Bytes + _size.Bytes;
 
     /// <summary>
-    /// The earliest log time at which a session, bounded wait, maximum hold time, lease, lock delay or grace period
-    /// ends, or <see cref="long.MaxValue"/> if there is none.
+    /// The log time of the next deadline, or <see cref="long.MaxValue"/> if there is none. Sessions, waits with a
+    /// timeout, maximum hold times, leases, lock delays and grace periods have deadlines.
     /// </summary>
     public long NextDueUs => _due.NextDueUs;
 
     /// <summary>
-    /// A running hash of all applied entries and their results, which snapshots preserve. It is equal on replicas that
-    /// applied the same log up to the same index (safety rule 9). Reading it requires no computation.
+    /// A running hash of all applied log entries and their results. The hash is stored in snapshots. Replicas that
+    /// applied the same log up to the same index have the same hash (safety rule 9). Reading this property requires no
+    /// computation.
     /// </summary>
     public ulong Hash => _hash.Value;
 
@@ -203,7 +205,7 @@ public sealed partial class CoordinationState
     /// Runs a query against this replica's current state. A rejected query returns a response with an error code.
     /// </summary>
     /// <param name="nowUs">The current log time, if it is known to be later than <see cref="LogTimeUs"/>.</param>
-    public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Response(this, query, Math.Max(nowUs, LogTimeUs));
+    public QueryAnswer Query(Query query, long nowUs = 0) => StateQueries.Respond(this, query, Math.Max(nowUs, LogTimeUs));
 
     /// <summary>Writes a snapshot. Replicas that applied the same entries write the same bytes.</summary>
     public void WriteSnapshot(IBufferWriter<byte> output) => Freeze().WriteSnapshot(output);
@@ -248,9 +250,9 @@ public sealed partial class CoordinationState
 
     /// <summary>Computes a hash of the state's full contents, including <see cref="Hash"/> (safety rule 9).</summary>
     /// <remarks>
-    /// <see cref="Hash"/> covers only the applied entries and their results, so it cannot detect corrupted or tampered
-    /// contents. This method can. It scans the sessions and locks, but uses an incrementally maintained hash for the
-    /// configuration.
+    /// Use this method to detect corrupted or tampered contents. <see cref="Hash"/> cannot detect such damage, because
+    /// it covers only the applied entries and their results. This method scans the sessions and locks, but uses an
+    /// incrementally maintained hash for the configuration.
     /// </remarks>
     public ulong ContentsHash()
     {
@@ -274,7 +276,7 @@ public sealed partial class CoordinationState
 }
 
 /// <summary>
-/// The values with which a replicated state starts, which come either from the creation of a new group or from a
+/// The initial values of a replicated state. The values come either from the creation of a new group or from a
 /// snapshot.
 /// </summary>
 internal readonly record struct StateOrigin

@@ -1,8 +1,9 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// An object that expires at a log time, such as a session or a wait with a timeout. <see cref="Id"/> is the index of
-/// the log entry that created it, so sorting by <see cref="DueUs"/> and then by <see cref="Id"/> gives a unique order.
+/// An object that expires at a point in the replicated log's time, such as a session or a wait with a timeout.
+/// <see cref="Id"/> is the index of the log entry that created the object. Sorting by <see cref="DueUs"/> and then by
+/// <see cref="Id"/> therefore gives a unique order.
 /// </summary>
 internal abstract class DueItem(long id)
 {

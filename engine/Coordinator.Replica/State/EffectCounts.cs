@@ -3,8 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The number of side effects of each kind that were recorded before a log entry is applied. The counts identify the
-/// side effects that the entry adds, which are then included in the state hash.
+/// The number of side effects of each kind, captured before a log entry is applied. The counts are used afterward to
+/// find the side effects that the entry added and to include them in the state hash.
 /// </summary>
 internal readonly record struct EffectCounts(
     int WaitsEnded, int SessionsEnded, int HoldingsEnded, int ReleasesRequested, int ElectionsChanged, int JobsChanged)

@@ -66,8 +66,8 @@ public static class FeatureLevels
     public const int ReleasesAlwaysPass = 10;
 
     /// <summary>
-    /// The level from which the state hash includes an incrementally maintained hash of each session's stored request
-    /// results, instead of the results themselves.
+    /// The feature level from which the state hash uses a running hash of each session's stored request results instead
+    /// of hashing every result again.
     /// </summary>
     public const int ResultsHashedAsStored = 10;
 
@@ -102,8 +102,8 @@ public static class FeatureLevels
     public const int HoldBackEnds = 10;
 
     /// <summary>
-    /// The level from which the keys of a settings rollout have the same permissions as the settings themselves, and
-    /// silos know which of those settings are secret.
+    /// The feature level from which a settings rollout's keys have the same permissions as the settings that they
+    /// change. From this level, silos also know which settings in a rollout are secret.
     /// </summary>
     public const int Releases = 10;
 
@@ -114,12 +114,12 @@ public static class FeatureLevels
     /// </summary>
     public const int TimesOfDay = 10;
 
-    /// <summary>The level from which the database stores log entries that were written together in one row.</summary>
+    /// <summary>The feature level from which the database uses a single row for all log entries of one write.</summary>
     public const int LogBatches = 10;
 
     /// <summary>
-    /// The level from which other requests can pass a request that waits for several resources, so that the waiting
-    /// request cannot cause a deadlock (safety rule 20).
+    /// The feature level from which other requests can overtake a waiting multi-resource request. This prevents the
+    /// waiting request from causing a deadlock (safety rule 20).
     /// </summary>
     public const int YieldingReservations = 11;
 
@@ -164,8 +164,9 @@ public static class FeatureLevels
         $"The group is at feature level {level}, but this version supports only level {supported}. Upgrade this server.";
 
     /// <summary>
-    /// Returns a command as an older version that supports only <paramref name="level"/> would read it. Operations and
-    /// fields that require a higher feature level are removed, because that version would not know them.
+    /// Returns a command as it would be read by an older version that supports only <paramref name="level"/>.
+    /// Operations and fields that require a higher feature level are removed, because the older version would not
+    /// recognize them.
     /// </summary>
     internal static Command AsReadAt(int level, Command command)
     {
@@ -202,7 +203,8 @@ public static class FeatureLevels
         }
         else if (hasLaterQuotas)
         {
-            // An earlier version does not know this quota kind and rejects the policy, so substitute an unknown kind.
+            // An earlier version does not recognize job quotas and rejects the policy. To get the same rejection,
+            // replace the quota kind with an undefined value.
             foreach (QuotaLimit limit in known.PutAccessPolicy.Policy.Quotas.SelectMany(quota => quota.Limits).Where(IsOfJobs))
                 limit.Kind = (QuotaKind)int.MaxValue;
         }

@@ -28,13 +28,13 @@ public sealed record StateContents
 
     /// <summary>
     /// The longest time for which a holder can still use a grant after its last renewal. This is the longest session or
-    /// lease TTL plus the longest lock delay. It covers only the grants in this state, and grants that were made later
-    /// may have had longer times.
+    /// lease TTL plus the longest lock delay. The value covers only the grants in this state. Later grants may have had
+    /// a longer TTL or lock delay.
     /// </summary>
     public required long LongestHoldUs { get; init; }
 
     /// <summary>
-    /// The same as <see cref="LongestHoldUs"/>, except that a lease counts with its remaining time instead of its full
+    /// The same bound as <see cref="LongestHoldUs"/>, but computed from each lease's remaining time instead of its full
     /// TTL. This bound is valid only if no lease was renewed after this state was saved.
     /// </summary>
     public long RemainingHoldUs { get; init; }
@@ -78,8 +78,8 @@ public sealed record StateContents
         return null;
     }
 
-    // The upper bound for the delays that count as time in which a holder may still be active. A longer delay can only
-    // come from a minimum hold time, whose holder has already stopped using the resource.
+    // The longest lock delay during which a former holder may still be using the resource. A longer delay can result
+    // only from a minimum hold time, and in that case the holder has already stopped using the resource.
     private static readonly long LockDelayMaxUs = Limits.LockDelayMax.Ticks / TimeSpan.TicksPerMicrosecond;
 
     private static long LongestHold(CoordinationState state, List<Claim> claims, Func<Claim, long> leaseUs)
@@ -99,8 +99,8 @@ public sealed record StateContents
             foreach (Resource resource in state.Holdings.Of(kind).All())
                 longestUs = Math.Max(longestUs, resource.Delay is { } delay ? Math.Min(delay.DueUs - state.LogTimeUs, LockDelayMaxUs) : 0);
         }
-        // If the saved group was itself in the grace period after a restore, the holders from before that restore can
-        // be active until that period ends.
+        // The group might have been saved during the grace period of an earlier restore. Holders from before that
+        // restore can be active until the grace period ends.
         return Math.Max(longestUs, state.Holdings.HeldBackUntilUs == 0 ? 0 : state.Holdings.HeldBackUntilUs - state.LogTimeUs);
     }
 }

@@ -10,7 +10,7 @@ internal static class StateQueries
 {
     /// <summary>Runs a query.</summary>
     /// <param name="nowUs">The current log time, which is not earlier than the state's log time.</param>
-    public static QueryAnswer Response(CoordinationState state, Query query, long nowUs)
+    public static QueryAnswer Respond(CoordinationState state, Query query, long nowUs)
     {
         var response = new QueryAnswer
         {
@@ -38,15 +38,15 @@ internal static class StateQueries
             Query.QueryOneofCase.ListSessions => ListSessions(state, query.ListSessions, nowUs, response),
             Query.QueryOneofCase.GetWait => GetWait(state, query.GetWait, nowUs, response),
             Query.QueryOneofCase.ListForcedReleases => ListForcedReleases(state, query.ListForcedReleases, nowUs, response),
-            Query.QueryOneofCase.FindHoldings => HoldingSearch.Response(state.Holdings, query.FindHoldings, nowUs, response),
-            Query.QueryOneofCase.ListPastHoldings => EndedSearch.Response(state.Holdings, query.ListPastHoldings, response),
+            Query.QueryOneofCase.FindHoldings => HoldingSearch.Respond(state.Holdings, query.FindHoldings, nowUs, response),
+            Query.QueryOneofCase.ListPastHoldings => EndedSearch.Respond(state.Holdings, query.ListPastHoldings, response),
             Query.QueryOneofCase.FindRevision => ConfigQueries.FindRevision(state.Config, query.FindRevision, response),
-            Query.QueryOneofCase.FindKeys => KeySearch.Response(state.Config, query.FindKeys, response),
+            Query.QueryOneofCase.FindKeys => KeySearch.Respond(state.Config, query.FindKeys, response),
             Query.QueryOneofCase.GetAccessPolicy or Query.QueryOneofCase.ListAccessTokens or Query.QueryOneofCase.FindAccessToken
                 or Query.QueryOneofCase.CheckAccess or Query.QueryOneofCase.ListAudit
                 or Query.QueryOneofCase.ListQuotas =>
-                WithCode(response, AccessQueries.Response(state, query, nowUs, response)),
-            Query.QueryOneofCase.ListJobs => WithCode(response, JobQueries.Response(state, query.ListJobs, nowUs, response)),
+                WithCode(response, AccessQueries.Respond(state, query, nowUs, response)),
+            Query.QueryOneofCase.ListJobs => WithCode(response, JobQueries.Respond(state, query.ListJobs, nowUs, response)),
             _ => throw new InvalidOperationException($"The unknown query {query.QueryCase} passed validation."),
         };
     }

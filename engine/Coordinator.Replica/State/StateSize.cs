@@ -3,9 +3,9 @@ using System.Text;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Estimates how many bytes the sessions, stored request results, grants, waits and jobs take in a snapshot. The
-/// estimate is not part of the replicated state. When an object is removed, exactly the amount that was counted for it
-/// is subtracted.
+/// Estimates the snapshot size, in bytes, of the sessions, stored request results, grants, waiting requests and jobs.
+/// The estimate is not part of the replicated state. Removing an object subtracts exactly the size that was added for
+/// that object.
 /// </summary>
 internal sealed class StateSize
 {

@@ -3,11 +3,13 @@ using System.ComponentModel;
 namespace Coordinator.Replica.Storage;
 
 /// <summary>A position in a database's history.</summary>
-/// <remarks>A value that the server does not report is 0, and the position then proves nothing.</remarks>
+/// <remarks>
+/// A field is 0 if PostgreSQL does not report it. Such a position cannot prove that the history is intact.
+/// </remarks>
 /// <param name="System">PostgreSQL's system identifier, which initdb assigns to the database cluster.</param>
 /// <param name="Timeline">The timeline, which changes with each promotion and point-in-time recovery.</param>
 /// <param name="Lsn">
-/// A write-ahead log position that has definitely been reached and is not beyond the flushed position.
+/// A write-ahead log position that the database has definitely reached. It is at or before the flushed position.
 /// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct DatabaseMoment(long System, long Timeline, long Lsn)

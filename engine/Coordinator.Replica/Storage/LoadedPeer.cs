@@ -43,7 +43,8 @@ public sealed record LoadedPeer(
     public string? Damage { get; private init; }
 
     /// <summary>
-    /// Creates the result for storage with a missing row or a checksum mismatch. None of its other data is used.
+    /// Creates the load result for storage that has a missing row or a checksum mismatch. The rest of the stored data
+    /// is ignored.
     /// </summary>
     public static LoadedPeer Damaged(PeerKey key, Guid storageId, string row) =>
         new(key, storageId, 0, 0, default, new StoredSnapshot(new SnapshotPointer(0, 0, 0, default, 0, 0), default), [])
@@ -52,8 +53,8 @@ public sealed record LoadedPeer(
         };
 
     /// <summary>
-    /// Returns a copy with only the log position and an empty state, for a replica that cannot read its stored state.
-    /// Such a replica never runs.
+    /// Returns a copy that keeps the log position but has an empty state. The copy is used when a replica cannot read
+    /// its stored state. Such a replica never runs.
     /// </summary>
     internal LoadedPeer WithBlankState()
     {

@@ -27,8 +27,8 @@ public sealed record PeerWrite
     public required HardState HardState { get; init; }
 
     /// <summary>
-    /// The consecutive entries to append, if any. All stored entries at or after the first one's index are removed
-    /// first. That index is above the stored commit index.
+    /// The consecutive entries to append, if any. Before they are appended, all stored entries from the first new index
+    /// onward are removed. The first new index is above the stored commit index.
     /// </summary>
     public IReadOnlyList<Entry> Entries { get; init; } = [];
 

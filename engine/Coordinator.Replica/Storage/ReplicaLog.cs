@@ -3,12 +3,12 @@ using Coordinator.Raft;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Raft's view of a peer's storage. It consists of an in-memory copy of the durable log, and a snapshot that is taken
-/// on demand when one must be sent.
+/// Raft's view of a peer's storage. This class provides an in-memory copy of the durable log, and creates a snapshot
+/// whenever Raft must send one.
 /// </summary>
 /// <remarks>
-/// The stored snapshot is not used, because it would have to stay in memory in addition to the state, and may not list
-/// a member that joined later.
+/// The stored snapshot is not sent, for two reasons. It would have to stay in memory in addition to the replicated
+/// state, and it may not list a member that joined later.
 /// </remarks>
 internal sealed class ReplicaLog(MemoryStorage mirror, Func<Snapshot> take) : IRaftStorage
 {

@@ -19,8 +19,8 @@ internal sealed class StorageStall(ReplicaContext replica, EpochChecks epochs)
 
     /// <summary>
     /// Returns how long the database has been unresponsive. This is the age of the in-flight write or the time since
-    /// the database last confirmed the epoch, whichever is longer. Both are needed, because a write-ahead log that
-    /// cannot be flushed stalls writes but not reads.
+    /// the database last confirmed the epoch, whichever is longer. Both measurements are needed, because reads still
+    /// succeed when the database cannot flush its write-ahead log.
     /// </summary>
     public long LastsUs() =>
         Math.Max(replica.Writes.InFlight is null ? 0 : replica.NowUs - _writeBegunUs, replica.NowUs - epochs.ConfirmedUs);

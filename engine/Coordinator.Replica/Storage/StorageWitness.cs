@@ -3,11 +3,11 @@ using System.ComponentModel;
 namespace Coordinator.Replica.Storage;
 
 /// <summary>
-/// The contents of the durability marker, which records a peer's storage position outside its database so that a
-/// rollback can be detected. The marker is a file on the silo or, in the Orleans host, a row in the grain directory's
-/// database.
+/// The contents of the durability marker. The marker records a peer's storage position outside the peer's database, so
+/// that a database rollback can be detected. The marker is a file on the silo or, in the Orleans host, a row in the
+/// grain directory's database.
 /// </summary>
-/// <remarks>An activation is recorded in the marker before it sends any vote or acknowledgment.</remarks>
+/// <remarks>An activation is recorded in the marker before the activation sends any vote or acknowledgment.</remarks>
 /// <param name="Moment">The database position when that activation started.</param>
 /// <param name="Verdict">A description of a detected rollback, or <see langword="null"/> if none was detected.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -17,7 +17,7 @@ public sealed record StorageWitness(StorageMark Mark, DatabaseMoment Moment, str
     public const string Title = "the durability marker";
 
     /// <summary>
-    /// Returns the rollback message for storage that is behind the position that the durability marker recorded.
+    /// Returns the message that reports a rollback when the storage is behind the durability marker's position.
     /// </summary>
     public static string Against(StorageMark stored, StorageMark seen) =>
         $"The database was rolled back: it has activation {stored.Epoch} and write {stored.WriteSeq} of this peer, "
@@ -45,13 +45,12 @@ public sealed record StorageEvidence(StorageWitness? File)
     public bool AsksOthers => !IsTrusted && !IsShared;
 
     /// <summary>
-    /// Returns a description of the rollback that the durability marker reveals, or <see langword="null"/> if there is
-    /// none.
+    /// Returns a description of the rollback if the durability marker shows one, or <see langword="null"/> otherwise.
     /// </summary>
     /// <remarks>
     /// An activation's epoch is written to the marker before the activation takes part in Raft, so a rollback to an
-    /// earlier epoch is always detected. The marker's write sequence number can lag, so the loss of only the latest
-    /// writes may not be.
+    /// earlier epoch is always detected. The marker's write sequence number can lag, so a rollback that loses only the
+    /// latest writes can go undetected.
     /// </remarks>
     public string? VerdictOn(LoadedPeer loaded)
     {

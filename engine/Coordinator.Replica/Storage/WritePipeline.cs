@@ -5,7 +5,7 @@ using Coordinator.Replica.Storage;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// Batches the data that Raft needs persisted into storage writes, with one write in flight at a time (safety rule 3).
+/// Batches the data that Raft must persist into storage writes. Only one write is in flight at a time (safety rule 3).
 /// </summary>
 /// <remarks>
 /// A message that depends on stored data is released only after all preceding data has been committed (safety rule 5).
@@ -36,9 +36,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public long AcknowledgedWriteSeq { get; private set; } = loaded.WriteSeq;
 
     /// <summary>
-    /// The sequence number of the last committed write that stored a term, vote, entries or snapshot. Writes of only
-    /// the commit index or other peers' positions do not count. After loading, it is the number of the last stored
-    /// write.
+    /// The sequence number of the last committed write that stored a term, vote, entries or snapshot. A write does not
+    /// count if it stores only the commit index or other peers' positions. After the peer is loaded, the value starts
+    /// at the number of the last stored write.
     /// </summary>
     public long PromisedWriteSeq { get; private set; } = loaded.WriteSeq;
 
@@ -61,8 +61,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public Snapshot? Installing => _install;
 
     /// <summary>
-    /// Whether the chunks of <see cref="Installing"/> are written, and the write that switches to it is pending or in
-    /// flight.
+    /// Whether the chunks of the <see cref="Installing"/> snapshot are written, and the write that makes that snapshot
+    /// current is pending or in flight.
     /// </summary>
     public bool IsInstallPrepared => _install is not null && ReferenceEquals((_prepared ?? _inFlightSnapshot)?.Snapshot, _install);
 
@@ -94,8 +94,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     public void Add(DeferredMessage message) => _deferred.Add(message);
 
     /// <summary>
-    /// Records that a snapshot's chunks are written, so that the next write switches to it. A local snapshot is
-    /// discarded if a leader's snapshot has superseded it.
+    /// Records that a snapshot's chunks are written, so that the next write makes that snapshot current. A local
+    /// snapshot is discarded if a leader's snapshot has superseded it.
     /// </summary>
     public void Prepare(PreparedSnapshot prepared)
     {
@@ -109,7 +109,9 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
     /// </summary>
     public long NeededFrom { get; set; } = long.MaxValue;
 
-    /// <summary>Whether the in-flight write switches to a snapshot, after which part of the log is removed.</summary>
+    /// <summary>
+    /// Whether the in-flight write makes a new snapshot current. Part of the log is removed after such a write.
+    /// </summary>
     public bool IsSwitching => _inFlightSnapshot is not null;
 
     /// <summary>
@@ -206,9 +208,8 @@ internal sealed class WritePipeline(LoadedPeer loaded, MemoryStorage mirror, Sig
         loaded.Entries.Count > 0 ? loaded.Entries[0].Index : loaded.Snapshot.Pointer.Index + 1;
 
     /// <summary>
-    /// Returns the highest index that can be compacted while the newest entries before the snapshot are retained for
-    /// slow followers. At most <paramref name="maxEntries"/> entries and <paramref name="maxBytes"/> bytes are
-    /// retained.
+    /// Returns the highest index up to which the log can be compacted. The newest entries before the snapshot are
+    /// retained for slow followers, up to <paramref name="maxEntries"/> entries and <paramref name="maxBytes"/> bytes.
     /// </summary>
     private static long BeforeTail(MemoryStorage log, long snapshotIndex, long maxEntries, long maxBytes)
     {

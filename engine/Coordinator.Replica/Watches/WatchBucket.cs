@@ -3,8 +3,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The waiting watches on one target, such as a key, prefix, election or session, and whether that target has changed
-/// since they were last served.
+/// Groups the waiting watches on one target, such as a key, prefix, election or session. Also records whether the
+/// target has changed since those watches were last served.
 /// </summary>
 internal sealed class WatchBucket
 {

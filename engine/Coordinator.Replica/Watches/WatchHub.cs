@@ -3,9 +3,9 @@ using Coordinator.Replica.State;
 namespace Coordinator.Replica;
 
 /// <summary>
-/// The watches that are waiting for a change at one replica. No events are queued for a watcher, and only its position
-/// is stored. At the end of each replica turn, every waiting watch has received all of its events from the applied
-/// state.
+/// Tracks the watches that are waiting for a change at one replica. This class stores only each watch's position and
+/// does not queue events. By the end of each replica turn, every waiting watch has received all matching events from
+/// the applied state.
 /// </summary>
 internal sealed class WatchHub(ReplicaOptions options)
 {
@@ -17,9 +17,7 @@ internal sealed class WatchHub(ReplicaOptions options)
     private readonly LinkedList<WatchTicket> _parked = new();
     private long _submitted;
 
-    /// <summary>
-    /// The number of the audit log's next record as of the last time that the audit log watches were notified.
-    /// </summary>
+    /// <summary>The audit log's next record number, saved when the audit log watches were last notified.</summary>
     private long _auditNumber;
 
     /// <summary>

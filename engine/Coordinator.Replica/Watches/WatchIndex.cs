@@ -135,8 +135,9 @@ internal sealed class WatchIndex
         {
             foreach (WatchTicket ticket in bucket.Tickets)
             {
-                // Advance the watch to the first matching change. The revisions before it did not match this watch, or
-                // it would have been served. They do not have to be read and may already be compacted.
+                // Advance the watch to the first matching change. Earlier revisions contained no matching change,
+                // because otherwise the watch would already have been served. Those revisions do not have to be read
+                // and may already be compacted.
                 ticket.NextRevision = Math.Max(ticket.NextRevision, bucket.Changes?[0].Revision ?? 0);
                 ticket.Changes = bucket.Changes;
                 tickets.Add(ticket);

@@ -84,8 +84,8 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
 
     /// <summary>
     /// Serves the waiting watches after a snapshot has replaced the replicated state. Each watch continues from the
-    /// snapshot's history, or fails with <c>Compacted</c> if that history does not reach back to its position (safety
-    /// rule 22).
+    /// snapshot's history. A watch fails with <c>Compacted</c> if that history starts after the watch's position
+    /// (safety rule 22).
     /// </summary>
     /// <param name="revisionBefore">The revision up to which all waiting watches had been served.</param>
     public void StateReplaced(long revisionBefore)
@@ -125,8 +125,8 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
     /// watch starts from the current state (safety rule 22) or refers to a position that this replica has not reached.
     /// </summary>
     /// <remarks>
-    /// Fencing tokens, session IDs and notice numbers are log indexes, so they also show which position the caller has
-    /// seen.
+    /// Fencing tokens, session IDs and session notification numbers are all log indexes. Each of these values therefore
+    /// shows a log position that the caller has seen.
     /// </remarks>
     private bool NeedsRound(Watch watch)
     {
@@ -153,14 +153,14 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
         if (IsForbidden(ticket))
             return;
         if (WatchPages.Next(replica.State, ticket, replica.Options.WatchPageBytes, time.NowUs) is { } page)
-            Response(ticket, page);
+            Respond(ticket, page);
         else if (ticket.IsOpen || TryOpen(ticket))
             _waiting.Park(ticket, replica.NowUs);
     }
 
     /// <summary>
-    /// Ends a watch and returns <see langword="true"/> if the current access policy forbids it. A watcher therefore
-    /// never sees changes that were made after its permission was revoked (safety rule 28).
+    /// Ends a watch if the current access policy forbids it, and returns <see langword="true"/> in that case. A watcher
+    /// therefore never sees changes that were made after its permission was revoked (safety rule 28).
     /// </summary>
     private bool IsForbidden(WatchTicket ticket)
     {
@@ -205,7 +205,7 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
         else if (WatchPages.Next(replica.State, ticket, replica.Options.WatchPageBytes, time.NowUs) is { } page)
         {
             _sharedPages.Add(asked, page);
-            Response(ticket, page);
+            Respond(ticket, page);
         }
         ticket.Changes = null;
     }
@@ -220,7 +220,7 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
             if (replica.Raft.Leader.IsNone)
                 Reject(ticket, ErrorCode.NotLeader);
             else
-                Response(ticket, WatchPages.Progress(replica.State, ticket));
+                Respond(ticket, WatchPages.Progress(replica.State, ticket));
         }
         _taken.Clear();
     }
@@ -232,14 +232,14 @@ internal sealed class WatchResponses(ReplicaContext replica, ReadRounds rounds, 
         _ => ErrorCode.NotLeader,
     };
 
-    private void Response(WatchTicket ticket, WatchPage page)
+    private void Respond(WatchTicket ticket, WatchPage page)
     {
         page.Position = replica.GetPosition();
         End(ticket, page);
     }
 
     private void End(WatchTicket ticket, ErrorCode code, string message) =>
-        Response(ticket, new WatchPage { Error = code, Message = message });
+        Respond(ticket, new WatchPage { Error = code, Message = message });
 
     private void End(WatchTicket ticket, WatchPage page)
     {

@@ -35,8 +35,8 @@ public class WatchTicket(Watch watch) : ReadTicket
     internal IReadOnlyList<ConfigChange>? Changes { get; set; }
 
     /// <summary>
-    /// The set of watches on the same target in which this request waits for a change, or <see langword="null"/> if it
-    /// is not waiting for one.
+    /// The bucket that contains this request and the other waiting watches on the same target, or
+    /// <see langword="null"/> if this request is not waiting for a change.
     /// </summary>
     internal WatchBucket? Bucket { get; set; }
 

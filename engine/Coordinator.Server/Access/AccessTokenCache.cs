@@ -27,8 +27,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Determines which cached tokens stay valid while the Raft group is unavailable. A token stays valid if the group
-    /// confirmed it at most this long before the group's last response.
+    /// The maximum age of a cached token's last confirmation, measured at the time of the Raft group's last response.
+    /// Tokens within this age stay valid while the group is unavailable.
     /// </summary>
     private static readonly TimeSpan StillGoodFor = TimeSpan.FromMinutes(1);
     private const int MaxRemembered = 10_000;
@@ -71,8 +71,8 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
             return (Unexpired(known.Token), ErrorCode.Ok);
         if (known is null && _missedAt.TryGetValue(hash, out long missedAt) && time.GetElapsedTime(missedAt) < MissedFor)
             return (null, ErrorCode.Ok);
-        // The lookup completes and is cached even after cancellation, so that a caller with a short timeout succeeds on
-        // its next attempt.
+        // The lookup continues after cancellation and caches its result, so that a caller with a short timeout succeeds
+        // on its next attempt.
         return await LookUpAsync(hash, known, known is null ? stranger : null).WaitAsync(abandoned);
     }
 
@@ -108,12 +108,12 @@ internal sealed class AccessTokenCache(GroupGateway tokens, TimeProvider time)
     }
 
     /// <summary>
-    /// Queries the Raft group for a token. The local replica is preferred, because reading it needs no quorum.
+    /// Queries the Raft group for a token. The local replica is preferred, because a local read needs no quorum.
     /// </summary>
     /// <remarks>
     /// If the local replica is up to date, a quorum read is needed only when the replica does not have the token.
-    /// Throttling is meant for guessed tokens, so a token that the local replica has is never throttled, even if the
-    /// replica is stale.
+    /// Throttling exists to slow down token guessing. A lookup is therefore never throttled if the local replica has
+    /// the token, even if the replica is stale.
     /// </remarks>
     private async Task<QueryAnswer> AskAsync(ByteString hash, string? stranger)
     {

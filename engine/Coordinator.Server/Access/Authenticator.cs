@@ -23,7 +23,7 @@ internal sealed class Authenticator(
     private readonly JwtReader? _jwt = options.Jwt is { } jwt ? new JwtReader(jwt, time) : null;
 
     // A blank operator token means that the setting is missing from the application's configuration. In that case there
-    // is no operator, and a caller with an empty token must not be treated as one.
+    // is no operator, and a caller with an empty token must not get operator permissions.
     private bool HasOperator => !string.IsNullOrWhiteSpace(options.OperatorToken);
 
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
@@ -35,8 +35,8 @@ internal sealed class Authenticator(
             await Problems.WriteAsync(context, error, message);
             return;
         }
-        // Until an access policy is enabled, a caller marked as Admitted cannot administer the cluster. The mark is set
-        // only if an operator exists, because otherwise no caller could install the first policy.
+        // The Admitted flag prevents a caller from administering the cluster until an access policy is enabled. Set the
+        // flag only if an operator exists, because otherwise no caller could install the first policy.
         caller.Identity.Admitted = options.RequireAuthentication && HasOperator && !caller.Identity.Operator;
         context.Features.Set(caller);
         await next(context);

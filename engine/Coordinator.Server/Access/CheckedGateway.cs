@@ -119,8 +119,9 @@ internal sealed class CheckedGateway(
         async group =>
         {
             QueryAnswer response = await group.QueryAsync(query, abandoned);
-            // An application routinely lists the settings rollouts of its parent prefixes, even if it has no permission
-            // to read them. Such a denial is expected and is therefore not recorded.
+            // Do not record a denied request to list settings rollouts. Such denials are expected. An application
+            // routinely lists the rollouts under the parent prefixes of its settings, even without permission to read
+            // them.
             if (query.ListConfig is not { } list || !ReleaseNames.IsRelease(list.Prefix))
                 rejections?.Note(caller, query.QueryCase, response.Error);
             if (response.Error == ErrorCode.PermissionDenied)
@@ -178,8 +179,9 @@ internal sealed class CheckedGateway(
             bool isFirst = true;
             await foreach (WatchPage page in WatchAsync(group, next.Clone(), caller, isNew: false, abandoned))
             {
-                // The group gateway treats the continued watch as a new one, and fails it with NoQuorum if no leader
-                // appears within the request timeout. An established watch must survive that, so retry.
+                // Retry if the first batch reports `NoQuorum`, because an established watch must stay open while the
+                // group has no leader. The group gateway treats the resumed watch as a new watch, and fails it if no
+                // leader is found within the request timeout.
                 isUnserved = isFirst && page.Error == ErrorCode.NoQuorum;
                 isFirst = false;
                 if (!isUnserved)
@@ -256,7 +258,7 @@ internal sealed class CheckedGateway(
     public Task<SavedGroup> SaveAsync(int group, Caller caller, CancellationToken abandoned) => AskAsync(
         new GroupRoute(group, GroupRules.Check(group, Groups)),
         async gateway => await gateway.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
-            ? new SavedGroup(PendingMark(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null)
+            ? new SavedGroup(RecordRejection(caller, "Snapshot", rejection.Error), MessageOf(caller, rejection), null)
             : await gateway.SaveAsync(group, abandoned),
         (code, message) => new SavedGroup(code, message, null),
         e =>
@@ -276,7 +278,11 @@ internal sealed class CheckedGateway(
             ? await AskAboutInstancesAsync(group, request, prefix, caller, abandoned)
             : request.RequestCase != ClusterRequest.RequestOneofCase.Describe
                 && await group.AuthorizeAsync(caller.Identity, Permission.Administer, abandoned) is { } rejection
-                    ? new ClusterAnswer { Error = PendingMark(caller, request.RequestCase.ToString(), rejection.Error), Message = MessageOf(caller, rejection) }
+                    ? new ClusterAnswer
+                    {
+                        Error = RecordRejection(caller, request.RequestCase.ToString(), rejection.Error),
+                        Message = MessageOf(caller, rejection),
+                    }
                     : await group.AdministerAsync(request, abandoned),
         (code, message) => new ClusterAnswer { Error = code, Message = message },
         e =>
@@ -288,9 +294,9 @@ internal sealed class CheckedGateway(
         abandoned);
 
     /// <summary>
-    /// Handles a request that reports or lists the application instances that use the settings under a prefix. The
-    /// caller needs permission to read those settings. If the response shows that instances cannot run with a settings
-    /// rollout, this silo cancels that rollout.
+    /// Handles a request to report or list the application instances that use the settings under a key prefix. The
+    /// caller needs permission to read those settings. If the response shows that instances cannot run with the new
+    /// values of a settings rollout, this silo cancels that rollout.
     /// </summary>
     private async Task<ClusterAnswer> AskAboutInstancesAsync(
         GroupGateway group, ClusterRequest request, string prefix, Caller caller, CancellationToken abandoned)
@@ -305,7 +311,7 @@ internal sealed class CheckedGateway(
         {
             return new ClusterAnswer
             {
-                Error = PendingMark(caller, request.RequestCase.ToString(), rejection.Error),
+                Error = RecordRejection(caller, request.RequestCase.ToString(), rejection.Error),
                 Message = rejection.Error == ErrorCode.PermissionDenied ? DenialText.Of(caller, right) : rejection.Message,
             };
         }
@@ -324,7 +330,7 @@ internal sealed class CheckedGateway(
     private static string MessageOf(Caller caller, QueryAnswer rejection) =>
         rejection.Error == ErrorCode.PermissionDenied ? DenialText.OfAdministration(caller) : rejection.Message;
 
-    private ErrorCode PendingMark(Caller caller, string what, ErrorCode code)
+    private ErrorCode RecordRejection(Caller caller, string what, ErrorCode code)
     {
         rejections?.Note(caller, what, code);
         return code;

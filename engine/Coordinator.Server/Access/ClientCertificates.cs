@@ -12,15 +12,16 @@ internal static class ClientCertificates
     private const string CommonName = "2.5.4.3";
     private const string OrganizationalUnit = "2.5.4.11";
 
-    private static readonly object PresenceCacheDuration = new();
+    private static readonly object TrustedItemKey = new();
 
     /// <summary>
-    /// Marks a connection's client certificate as trusted. Use it only after TLS validation with
-    /// <see cref="IsSignedBy"/>, because another listener of the hosting application may accept any certificate.
+    /// Connection middleware that marks the client certificate as trusted. Use it only on a listener that validates
+    /// certificates with <see cref="IsSignedBy"/>. The mark is needed because other listeners of the hosting
+    /// application may accept any certificate.
     /// </summary>
     public static ConnectionDelegate Believe(ConnectionDelegate next) => connection =>
     {
-        connection.Items[PresenceCacheDuration] = true;
+        connection.Items[TrustedItemKey] = true;
         return next(connection);
     };
 
@@ -28,7 +29,7 @@ internal static class ClientCertificates
     /// Returns the caller's client certificate, or null if the caller presented no trusted certificate.
     /// </summary>
     public static X509Certificate2? Of(HttpContext context) =>
-        context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(PresenceCacheDuration) == true ? context.Connection.ClientCertificate : null;
+        context.Features.Get<IConnectionItemsFeature>()?.Items.ContainsKey(TrustedItemKey) == true ? context.Connection.ClientCertificate : null;
 
     /// <summary>
     /// Returns whether the client certificate is signed by the certificate authority and contains a valid identity

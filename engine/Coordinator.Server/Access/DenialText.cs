@@ -16,8 +16,8 @@ internal static class DenialText
     public static string OfAdministration(Caller caller) => Of(caller, Administer);
 
     /// <summary>
-    /// Returns an additional sentence for a caller that lacks the administer permission, or an empty string. The
-    /// sentence is the same whether or not an access policy is enabled.
+    /// Returns a hint to append to the error message when the caller lacks the administer permission. Returns an empty
+    /// string if no hint applies. The hint does not reveal whether an access policy is enabled.
     /// </summary>
     private static string OperatorHint(Caller caller, string right) =>
         right == Administer && caller.Identity.Admitted ? " While no policy is enabled, only the operator has this permission." : "";

@@ -51,8 +51,9 @@ public sealed class HttpInterfaceOptions
     public IReadOnlyList<string> SecretPrefixes { get; set; } = ["secrets/"];
 
     /// <summary>
-    /// Gets or sets the prefixes of the configuration keys whose changes are validated first. The server rejects a
-    /// write or deletion of such a key if an application instance that uses the key rejects the change.
+    /// Gets or sets the prefixes of the configuration keys whose changes must be validated before they are applied. The
+    /// application instances that use a key validate each write or deletion. If any instance rejects the change, the
+    /// server rejects it too.
     /// </summary>
     /// <value>The default is empty.</value>
     public IReadOnlyList<string> CheckedPrefixes { get; set; } = [];
@@ -102,8 +103,9 @@ public sealed class HttpInterfaceOptions
     /// Gets or sets the maximum number of bytes that the server buffers for sending to one WebSocket client.
     /// </summary>
     /// <remarks>
-    /// If the large responses that the server has deferred exceed the limit, the client's further read requests are
-    /// postponed. If the send queue exceeds the limit, the connection is closed.
+    /// The server defers large responses while the client's send queue is long. If the deferred responses exceed this
+    /// limit, the server postpones further read requests from the client. If the send queue itself exceeds this limit,
+    /// the server closes the connection.
     /// </remarks>
     /// <value>The default is 32 MiB.</value>
     public int OutgoingBytesMax { get; set; } = 32 * 1024 * 1024;

@@ -6,8 +6,9 @@ namespace Coordinator.Server.Access;
 
 /// <summary>Encrypts and decrypts configuration values with one AES-256-GCM key.</summary>
 /// <remarks>
-/// A value can be decrypted only for the configuration key that it was encrypted for. The same request always produces
-/// the same ciphertext, because the server recognizes a retry by comparing the bytes of the requests.
+/// An encrypted value is bound to the name of its configuration entry and cannot be decrypted under another name. The
+/// same request always produces the same ciphertext, because the server recognizes a retry by comparing the bytes of
+/// the requests.
 /// </remarks>
 internal sealed class SecretKey
 {

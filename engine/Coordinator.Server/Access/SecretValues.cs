@@ -27,8 +27,7 @@ internal sealed class SecretValues(Func<IReadOnlyList<SecretKey>> keys, IReadOnl
 
     public static SecretValues Of(HttpInterfaceOptions options, IReadOnlyList<GroupGateway> gateways)
     {
-        // The encryption keys in the options can change while the silo runs, so the cached keys are rebuilt when they
-        // do.
+        // Cache the encryption keys, and rebuild the cache when the keys in the options change while the silo runs.
         KeysOf known = new(options.SecretKeys);
         return new(
             () => (known.IsMadeOf(options.SecretKeys) ? known : known = new KeysOf(options.SecretKeys)).Keys, options.SecretPrefixes,

@@ -8,9 +8,9 @@ namespace Coordinator.Server.Access;
 /// Counts each identity's open watches across all of its connections to this silo, and enforces the watch quota.
 /// </summary>
 /// <remarks>
-/// Each successful call to <see cref="EnterAsync"/> must be matched by exactly one call to <see cref="Leave"/>. The
-/// watches that a client needs for its session and jobs are not counted. The watch on settings rollouts, which every
-/// application opens alongside its settings watch, is not counted either. This type is thread-safe.
+/// Each successful call to <see cref="EnterAsync"/> must be matched by exactly one call to <see cref="Leave"/>. Session
+/// watches and job watches are not counted. Watches on settings rollouts are not counted either, because every
+/// application opens one in addition to its settings watch. This type is thread-safe.
 /// </remarks>
 internal sealed class WatchQuota(TimeProvider? time = null)
 {

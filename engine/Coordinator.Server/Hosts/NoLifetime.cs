@@ -1,6 +1,8 @@
 namespace Coordinator.Server.Hosts;
 
-/// <summary>Keeps an inner host from handling the signals of the process.</summary>
+/// <summary>
+/// A host lifetime that does nothing. It prevents a nested .NET host from handling process signals such as Ctrl-C.
+/// </summary>
 internal sealed class NoLifetime : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -59,7 +59,8 @@ internal sealed class OrleansHost : SiloHost
     public override Task Failed { get; }
 
     /// <summary>
-    /// The automatic keys that this host disposes after its silo has stopped, or null if it owns none.
+    /// The automatically generated security keys that this host owns, or null if it owns none. The host disposes the
+    /// keys after its silo has stopped.
     /// </summary>
     public InstanceKeys? Keys { get; set; }
 
@@ -85,11 +86,15 @@ internal sealed class OrleansHost : SiloHost
         }
     }
 
-    /// <param name="orleans">Must have an <see cref="OrleansHostOptions.Address"/>.</param>
+    /// <summary>Starts an Orleans silo that hosts Raft peers.</summary>
+    /// <param name="orleans">
+    /// The Orleans options, in which <see cref="OrleansHostOptions.Address"/> must be set.
+    /// </param>
     /// <param name="url">The URL at which clients reach this silo, or null to advertise none.</param>
     /// <param name="restore">The snapshot to restore into a new cluster, or null to create an empty cluster.</param>
     /// <param name="serve">
-    /// Called now, and again whenever <see cref="SiloHost.Configure"/> has more endpoints to add.
+    /// A callback that starts serving requests. It is called immediately, and again whenever
+    /// <see cref="SiloHost.Configure"/> has more endpoints to add.
     /// </param>
     /// <exception cref="StartupException">The database or the silo's address cannot be used.</exception>
     public static async Task<OrleansHost> StartAsync(

@@ -14,7 +14,10 @@ internal sealed record ServerOptions
 
     public required WitnessOptions DurabilityMarker { get; init; }
 
-    /// <summary>Only the options for secret and checked settings are used.</summary>
+    /// <summary>
+    /// The options of the client interfaces. Only the options for encrypting secret values and for validating
+    /// configuration changes are used.
+    /// </summary>
     public required HttpInterfaceOptions Interfaces { get; init; }
 
     public required int Peers { get; init; }

@@ -105,9 +105,9 @@ public static class CoordinatorHttp
     /// </summary>
     /// <remarks>
     /// If the options require authentication and <see cref="UseCoordinatorAuthentication"/> was not called, this method
-    /// adds authentication middleware that also accepts users whom the application has authenticated. If
-    /// <see cref="UseCoordinatorGuards"/> was not called, this method only logs a warning, because the allowed host
-    /// names may not be configured.
+    /// adds authentication middleware. That middleware also accepts users that the application has already
+    /// authenticated. If <see cref="UseCoordinatorGuards"/> was not called, this method only logs a warning. It does
+    /// not add the guards, because the allowed host names may not be configured.
     /// </remarks>
     internal static void EnsureRequiredMiddleware(this IApplicationBuilder app, IReadOnlyList<GroupGateway> gateways)
     {

@@ -35,8 +35,9 @@ internal sealed record HttpRoute(string Method, string Template, RouteHandler Ha
             return Fits(_parts, segments) ? Parameters(_parts, segments) : null;
         int tail = _parts.Length - name - 1;
         int count = segments.Length - name - tail;
-        // A path with an empty resource name before an action such as /acquire matches, and the name is rejected as
-        // invalid later. A path that ends without a name does not match, because it addresses the whole collection.
+        // If an action such as /acquire follows the resource name, an empty name matches here and is rejected as
+        // invalid later. If the resource name is the last part of the template, an empty name does not match, because
+        // such a path addresses the whole collection.
         return count >= (tail == 0 ? 1 : 0)
             && Fits(_parts.AsSpan(0, name), segments[..name]) && Fits(_parts.AsSpan(name + 1), segments[^tail..])
                 ? segments[name..^tail].ToArray()

@@ -69,7 +69,7 @@ internal sealed class HttpRouter(
     }
 
     /// <summary>
-    /// Returns the path templates that extend one of the given routes with an action after the resource name, such as
+    /// Returns the path templates that consist of one of the given routes followed by an action, such as
     /// "/v1/locks/{name}/acquire".
     /// </summary>
     private string[] VerbsOf(List<HttpRoute> named) =>

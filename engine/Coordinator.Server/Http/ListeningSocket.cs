@@ -6,8 +6,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Creates the web server's listening socket. Accepted connections inherit the socket's keep-alive options, which close
-/// a connection soon after its client becomes unreachable. This prevents a dead client from staying in a lock's wait
+/// Creates the web server's listening socket. Accepted connections inherit the socket's TCP keep-alive options, so a
+/// connection closes soon after its client becomes unreachable. A dead client therefore does not stay in a lock's wait
 /// queue.
 /// </summary>
 internal static class ListeningSocket
@@ -17,8 +17,8 @@ internal static class ListeningSocket
     private const int ProbeSeconds = 5;
     private const int MaxProbes = 3;
 
-    // The value of the Linux option TCP_USER_TIMEOUT, for which .NET has no constant. TCP sends no keep-alive probes
-    // while sent data is unacknowledged, which is common for an event stream. Without this option, Linux would
+    // The option number of TCP_USER_TIMEOUT on Linux, for which .NET has no constant. TCP sends no keep-alive probes
+    // while sent data is unacknowledged, and an event stream often has such data. Without this option, Linux would
     // retransmit that data for about 15 minutes before closing the connection.
     private const int LinuxUserTimeout = 18;
 

@@ -6,15 +6,15 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Determines the IP address at which other application instances reach this instance. It uses the local address of the
-/// network route to the database, because all instances can reach that network. If the database is on this machine, the
-/// result is the loopback address.
+/// Determines the IP address at which other application instances can reach this instance. The result is the local
+/// address that this machine uses to connect to the database, because all instances can reach the database's network.
+/// If the database is on this machine, the result is the loopback address.
 /// </summary>
 internal static class InstanceAddress
 {
-    /// <summary>Returns the local address of the route to the database.</summary>
+    /// <summary>Returns the local IP address that this machine uses to connect to the database.</summary>
     /// <exception cref="SocketException">
-    /// The database's host name cannot be resolved, or there is no route to it.
+    /// The database's host name cannot be resolved, or there is no network route to the host.
     /// </exception>
     public static async Task<IPAddress> TowardsAsync(string connectionString, CancellationToken cancellationToken)
     {

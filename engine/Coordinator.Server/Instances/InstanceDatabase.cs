@@ -7,10 +7,12 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>The application's database. Every new connection uses the data source's current credentials.</summary>
-/// <param name="ConnectionString">The connection string, without a rotating password.</param>
+/// <param name="ConnectionString">
+/// The connection string. If the password rotates, the connection string does not include it.
+/// </param>
 /// <param name="DataSource">
-/// The application's data source. If the application supplied only a connection string, this is a data source that
-/// serves only to provide the credentials.
+/// The application's data source. If the application supplied only a connection string, Coordinator creates a data
+/// source that only provides the credentials.
 /// </param>
 internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSource DataSource)
 {
@@ -68,8 +70,9 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
     }
 
     /// <summary>
-    /// Creates the application's database. In a new development environment it may not exist yet, and the application's
-    /// migration that would create it may need a lock first.
+    /// Creates the application's database. In a new development environment, the database might not exist yet. The
+    /// application's migration cannot be relied on to create it, because the migration might need a Coordinator lock
+    /// first.
     /// </summary>
     /// <exception cref="DatabaseRefusedException">
     /// The database user is not allowed to create the database. The message contains the statement for an administrator
@@ -88,7 +91,7 @@ internal sealed record InstanceDatabase(string ConnectionString, NpgsqlDataSourc
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.DuplicateDatabase or PostgresErrorCodes.UniqueViolation)
         {
-            // Another instance created it first.
+            // Another application instance created the database first.
         }
         catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.InsufficientPrivilege or PostgresErrorCodes.InvalidCatalogName)
         {

@@ -60,8 +60,8 @@ public sealed class InstanceOptions
     public InstanceConnections Connections { get; set; }
 
     /// <summary>
-    /// Gets or sets the local folder in which this instance records the latest write that it has seen in the database.
-    /// Coordinator uses the record to detect that the database was restored from an older backup.
+    /// Gets or sets the local folder in which this instance records the latest database write that it has observed.
+    /// Coordinator uses this information to detect whether the database was restored from an older backup.
     /// </summary>
     /// <value>
     /// The default is <see langword="null"/>, which uses a folder in the user's profile, or a temporary folder if there
@@ -70,11 +70,12 @@ public sealed class InstanceOptions
     public string? DataFolder { get; set; }
 
     /// <summary>
-    /// Gets or sets a value indicating whether to accept the database as it is, even if it was emptied or restored from
-    /// a backup.
+    /// Gets or sets a value indicating whether to accept the current contents of the database, even if the database was
+    /// emptied or restored from a backup.
     /// </summary>
     /// <remarks>
-    /// After such an event, enable this option for one start of all instances, and then disable it again.
+    /// After you empty or restore the database, enable this option, start all instances once, and then disable the
+    /// option again.
     /// </remarks>
     /// <value>
     /// The default is the configuration value <c>Coordinator:TrustStorage</c>, or <see langword="false"/> if that is

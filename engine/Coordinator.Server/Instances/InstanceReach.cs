@@ -11,24 +11,24 @@ namespace Coordinator.Server.Instances;
 internal sealed record ListedInstance(IPEndPoint Place, int Generation, DateTime AliveAt);
 
 /// <summary>
-/// Detects a running instance that this instance cannot reach, for example because of a firewall. Orleans itself would
-/// retry for minutes and then fail without naming the instance.
+/// Detects another application instance that is running but unreachable, for example because of a firewall. Orleans
+/// itself would retry for minutes and then fail without naming the unreachable instance.
 /// </summary>
 /// <remarks>
 /// An instance is reported only if it keeps writing heartbeats while the connection attempts fail. An instance that has
-/// exited but is still listed is therefore not reported.
+/// exited is therefore not reported, even if it is still in the membership table.
 /// </remarks>
 /// <param name="isReached">
-/// Returns whether an instance responds at the endpoint. It throws on a database failure, so that the failure is not
-/// mistaken for an unreachable instance.
+/// Returns whether an instance responds at the endpoint. The delegate throws on a database failure, so that the failure
+/// is not mistaken for an unreachable instance.
 /// </param>
 internal sealed class InstanceReach(Func<IPEndPoint, CancellationToken, Task<bool>> isReached, TimeProvider time)
 {
     private const int Active = 3;
 
     /// <summary>
-    /// How long an instance must be unreachable before it is reported. The time is long enough that an instance that is
-    /// only starting, stopping or busy is not reported.
+    /// How long an application instance must be unreachable before it is reported. The delay prevents false reports for
+    /// instances that are only starting, stopping or busy.
     /// </summary>
     private static readonly TimeSpan MinMissed = TimeSpan.FromMinutes(1);
 

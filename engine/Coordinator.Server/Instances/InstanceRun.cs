@@ -35,8 +35,8 @@ internal sealed class InstanceRun(
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The port at which the search for a free silo port begins. It differs from Orleans' default port, which the
-    /// application's own Orleans silo may need when it starts later.
+    /// The first port to try when looking for a free silo port. It differs from the default Orleans port, because the
+    /// application might start its own Orleans silo on that port later.
     /// </summary>
     private const int FirstPort = 17_400;
 
@@ -95,9 +95,9 @@ internal sealed class InstanceRun(
     }
 
     /// <summary>
-    /// Reads the database row of the primary instance, which exists only if instances communicate through the database.
-    /// The first call also applies this instance's configured connection mode to the cluster. Later calls do not, so
-    /// that an instance that starts later can change the mode.
+    /// Reads the database row of the primary instance. The row exists only if instances communicate through the
+    /// database. The first call also applies this instance's configured connection mode to the cluster. Later calls
+    /// only read the row, so that an instance that starts later can change the mode.
     /// </summary>
     /// <returns>The row, or null if instances connect directly.</returns>
     private async Task<PrimaryInstance?> FindPrimaryAsync(NpgsqlDataSource tables)
@@ -123,8 +123,9 @@ internal sealed class InstanceRun(
 
     /// <summary>Runs the silo with direct connections between instances.</summary>
     /// <returns>
-    /// A task for the shutdown of the host. It is still running if the cluster has switched to communication through
-    /// the database, and the caller can start the new host without waiting for it.
+    /// A task that represents the shutdown of the host. If the cluster has switched to communication through the
+    /// database, the shutdown is still in progress when this method returns. The caller can start the new host without
+    /// waiting for the shutdown.
     /// </returns>
     private async Task<Task> RunDirectlyAsync(
         InstanceDatabase database, InstanceKeys keys, NpgsqlDataSource tables, ServerOptions silo, ILoggerFactory quiet)
@@ -235,8 +236,8 @@ internal sealed class InstanceRun(
         // Use a single Raft peer. All peers would share one database, so more peers would multiply the writes without
         // tolerating any additional failure.
         Peers = 1,
-        // Pass the encryption keys to the silo, which announces its key id to the other instances. An instance without
-        // a key then rejects writes of secret values instead of storing them as plaintext.
+        // Pass the encryption keys to the silo, so that the silo announces its key ID to the other instances. An
+        // instance that has no key then rejects writes of secret values instead of storing the values as plaintext.
         Interfaces = interfaces,
     };
 

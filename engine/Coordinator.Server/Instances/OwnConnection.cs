@@ -9,18 +9,21 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// An in-memory connection between the application's client and the silo in the same process. It does not use a grain,
-/// because a grain depends on the Orleans directory and could be unreachable for seconds after another instance exits.
+/// An in-memory connection between the application's client and the silo in the same process. The connection does not
+/// use an Orleans grain. A grain depends on the Orleans directory and could be unreachable for seconds after another
+/// instance exits.
 /// </summary>
 internal static class OwnConnection
 {
     /// <summary>Opens a connection.</summary>
     /// <param name="gateways">One gateway per Raft group, ordered by group number.</param>
     /// <param name="options">
-    /// Provides the encryption keys and the prefixes whose changes are validated. Its limits are not used, because they
-    /// apply only to remote clients.
+    /// Provides the encryption keys and the key prefixes whose changes must be validated. The limits in these options
+    /// are ignored, because they apply only to remote clients.
     /// </param>
-    /// <param name="stopping">Canceled when the silo stops, which notifies the client.</param>
+    /// <param name="stopping">
+    /// A token that is canceled when the silo stops. The cancellation notifies the client.
+    /// </param>
     /// <returns>The client's end of the connection.</returns>
     public static WebSocket Open(IReadOnlyList<GroupGateway> gateways, HttpInterfaceOptions options, Guid clusterId, ILogger log, CancellationToken stopping)
     {

@@ -3,18 +3,18 @@ using System.Collections.Frozen;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Wraps the application's logger factory and suppresses the silo's informational messages, which are hundreds of lines
-/// at each start.
+/// Wraps the application's logger factory and suppresses the silo's informational messages, which would add hundreds of
+/// lines at each start.
 /// </summary>
 /// <remarks>
-/// Orleans' warnings are lowered to debug level. They are about calls to an instance that has just exited, or about
+/// Orleans warnings are logged at debug level. These warnings concern calls to an instance that has just exited, or
 /// runtime settings that the application controls. If a problem affects locks or settings, the silo or the client logs
-/// it separately.
+/// that problem separately.
 /// </remarks>
 /// <param name="application">The application's logger factory.</param>
 /// <param name="logsTrustReminder">
-/// Whether to log the warning that <c>TrustStorage</c> is enabled. It is omitted in development, where the option is
-/// enabled automatically.
+/// Whether to log the warning that <c>TrustStorage</c> is enabled. The warning is omitted in development, where
+/// <c>TrustStorage</c> is enabled automatically.
 /// </param>
 internal sealed class QuietLoggers(ILoggerFactory application, bool logsTrustReminder) : ILoggerFactory
 {

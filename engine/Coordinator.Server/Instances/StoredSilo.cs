@@ -5,8 +5,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// A gateway that serves queries from a state that was read from the database, while no silo is running yet. Commands
-/// are rejected.
+/// A read-only gateway that is used before the silo has started. It serves queries from a copy of the state that was
+/// read from the database, and rejects commands.
 /// </summary>
 internal sealed class StoredSilo(CoordinationState state) : GroupGateway
 {

@@ -24,8 +24,8 @@ internal static class StoredState
         {
             await using NpgsqlConnection connection = await source.OpenConnectionAsync(cancellationToken);
             SurvivingDatabase? stored = await SurvivorReader.ReadInUseAsync($"database {connection.Database}", connection, cancellationToken);
-            // Fail if any stored data is corrupt. The state up to the corruption could be returned instead, but the
-            // application would not know that it is stale.
+            // Fail if any stored data is corrupt. If this method returned only the intact part of the state, the
+            // application would not know that the state is stale.
             if (stored?.Damaged is [var damaged, ..])
                 throw new RecoveryException($"The stored settings cannot be read: {damaged.Why}");
             return stored is { Survivors.Count: > 0 }

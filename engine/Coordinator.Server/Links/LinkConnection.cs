@@ -253,8 +253,8 @@ internal sealed class LinkConnection
 
     private static long MicrosecondsOf(DateTimeOffset time) => (time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
-    // Count failed checks instead of measuring elapsed time. If this process is paused, it then gets a chance to read
-    // the data that arrived during the pause before it declares the link dead.
+    // Count failed liveness checks instead of measuring elapsed time. After a pause, this process can then read the
+    // data that arrived during the pause before declaring the link dead.
     private void CheckLiveness()
     {
         bool wasUnresponsive = !Exchange(ref _seen.Heard, Interlocked.Read(ref _heard));
@@ -262,11 +262,12 @@ internal sealed class LinkConnection
         _failedChecks = (wasUnresponsive ? _failedChecks.Silent + 1 : 0, isStuck ? _failedChecks.Stuck + 1 : 0);
         double maxChecks = ChecksPerPing * (_context.Options.DeadAfter / _context.Options.PingInterval);
         // Normally only the silo that opened the connection sends pings, because a ping and its pong show both silos
-        // that the link is alive. The other silo pings only after a silence or to confirm the delivery of a snapshot.
+        // that the link is alive. The other silo sends a ping only if it has received nothing for a ping interval or
+        // needs to confirm the delivery of a snapshot.
         if (++_checks % ChecksPerPing == 0 && (_handshake.IsDialer || _failedChecks.Silent >= ChecksPerPing || _outbox.AwaitsPong))
             _outbox.Ping(number => Volatile.Write(ref _lastPing, new PingTime(number, _context.Time.GetUtcNow())));
-        // Abort on a separate task, so that the abort does not delay the checks of the other links, which run on the
-        // same timer.
+        // Abort the connection on a separate task. All links share one timer, so aborting here would delay the liveness
+        // checks of the other links.
         if (_failedChecks.Silent >= maxChecks)
             _ = Task.Run(() => Abort($"No data was received for {_context.Options.DeadAfter.TotalSeconds} s."));
         else if (_failedChecks.Stuck >= maxChecks)

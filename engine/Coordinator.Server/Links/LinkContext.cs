@@ -32,9 +32,9 @@ internal sealed class LinkContext(LinkOptions options, LinkHandlers handlers, Ti
     public LogRateLimiter LogLimiter { get; } = new(options.RefusalLogInterval, time);
 
     /// <summary>
-    /// The rate limiter for log messages about rejected incoming connections. It is separate from
-    /// <see cref="LogLimiter"/>, so that these messages cannot suppress the message that another silo has rejected this
-    /// one.
+    /// The rate limiter for log messages about incoming connections that this silo rejects. It is separate from
+    /// <see cref="LogLimiter"/>, so that these messages cannot suppress the log messages about this silo being rejected
+    /// by another silo.
     /// </summary>
     public LogRateLimiter RejectedCallerLogLimiter { get; } = new(options.RefusalLogInterval, time);
 

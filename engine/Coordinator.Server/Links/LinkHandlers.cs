@@ -4,10 +4,11 @@ using Coordinator.Replica;
 
 namespace Coordinator.Silo.Links;
 
-/// <summary>The callbacks through which a silo's links to other silos notify the host.</summary>
+/// <summary>The callbacks that notify the host of events on the links to other silos.</summary>
 /// <remarks>
-/// Callbacks run on the links' threads. For each remote silo, they run one at a time between <see cref="LinkUp"/> and
-/// <see cref="LinkLost"/>. A callback must not block, because that stalls the link.
+/// Callbacks run on the links' threads. The callbacks for one remote silo run one at a time, starting with
+/// <see cref="LinkUp"/> and ending with <see cref="LinkLost"/>. A callback must not block, because blocking stalls the
+/// link.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LinkHandlers

@@ -18,9 +18,9 @@ public sealed record LinkStatus(
     bool IsUp, long MessagesSent, long BytesSent, long MessagesReceived, long BytesReceived, long PeerMessagesDropped)
 {
     /// <summary>
-    /// Gets the estimated amount by which the other silo's wall clock is ahead of this silo's, or
-    /// <see langword="null"/> if it has not been measured. The estimate is conservative, because it excludes the
-    /// difference that network delay could explain. Only the silo that opened the link measures it regularly.
+    /// Gets an estimate of how far the other silo's wall clock is ahead of this silo's clock, or <see langword="null"/>
+    /// if the offset has not been measured. The estimate is conservative, because it excludes any difference that
+    /// network delay could explain. Only the silo that opened the link measures the offset regularly.
     /// </summary>
     public TimeSpan? ClockOffset { get; init; }
 }

@@ -8,8 +8,8 @@ using SiloStatus = Orleans.Runtime.SiloStatus;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Runs before Orleans reads the membership table. It declares silos dead that are listed as active but have exited,
-/// and checks that this silo and the live silos can reach each other.
+/// Cleans up the Orleans membership table before Orleans reads it. Silos that have exited but are still listed as
+/// active are declared dead. This class also checks that this silo and the live silos can reach each other.
 /// </summary>
 internal sealed partial class DeadSiloCleanup(
     IMembershipTable table, SiloSigns signs, ILocalSiloDetails own, PreviousSilo previous, TimeProvider time, ILoggerFactory loggers)
@@ -75,11 +75,11 @@ internal sealed partial class DeadSiloCleanup(
     /// Determines whether a silo that is listed as active is dead, and keeps checking until the result is certain.
     /// </summary>
     /// <returns>
-    /// True if the silo is dead. False if it is reachable, is no longer a member, or hangs, which is left to Orleans'
-    /// failure detection.
+    /// True if the silo is dead. False if the silo is reachable, is no longer a member, or hangs. Orleans' failure
+    /// detection handles a silo that hangs.
     /// </returns>
     /// <exception cref="StartupException">
-    /// The silo is alive, but it cannot reach this silo or this silo cannot reach it.
+    /// The silo is alive, but the two silos cannot connect in both directions.
     /// </exception>
     private async Task<bool> IsDeadAsync(SiloAddress silo, CancellationToken cancellationToken)
     {
@@ -112,8 +112,8 @@ internal sealed partial class DeadSiloCleanup(
     }
 
     /// <summary>
-    /// Returns whether the given silo can reach this silo. It cannot if it runs on another machine and this silo has a
-    /// loopback address. A silo whose machine is unknown is assumed to be on this machine.
+    /// Returns whether the given silo can reach this silo. The result is false if the given silo runs on another
+    /// machine and this silo has a loopback address. A silo whose machine is unknown is assumed to be on this machine.
     /// </summary>
     private bool IsReachedBy(SiloAddress silo) => !IPAddress.IsLoopback(own.SiloAddress.Endpoint.Address)
         || IPAddress.IsLoopback(silo.Endpoint.Address) || !signs.IsElsewhere(silo);

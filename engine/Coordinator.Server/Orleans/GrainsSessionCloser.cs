@@ -5,7 +5,7 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Closes the Coordinator session that this silo's grains share when the silo shuts down. This happens after the last
+/// Closes the Coordinator session of this silo's grains during silo shutdown. The session is closed after the last
 /// grain has deactivated and while the cluster is still reachable. The grains' locks are then released immediately
 /// instead of when the session expires.
 /// </summary>

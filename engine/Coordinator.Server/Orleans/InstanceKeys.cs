@@ -121,8 +121,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
         }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException || !stopping.IsCancellationRequested)
         {
-            // Ignore the failure. If the endpoint presented a certificate before it, that certificate is still checked
-            // below.
+            // Ignore the failure. If the endpoint presented a certificate before the failure, that certificate is still
+            // checked below.
         }
         return responded is not null && (responded.AsSpan().SequenceEqual(HashOf(_own)) || IsListed(responded));
     }
@@ -194,8 +194,8 @@ internal sealed class InstanceKeys : IAsyncDisposable
 
     private static async Task ListAsync(NpgsqlDataSource database, X509Certificate2 own, CancellationToken cancellationToken)
     {
-        // Register this silo's certificate. Also delete registrations that have not been renewed for a week, which were
-        // left by silos that were killed.
+        // Register this silo's certificate. Also delete registrations that have not been renewed for a week. Such
+        // registrations are left behind by silos that were killed.
         await using NpgsqlCommand list = database.CreateCommand(
             """
             WITH old AS (DELETE FROM instance_key WHERE seen_at < now() - interval '7 days' AND hash <> $1)

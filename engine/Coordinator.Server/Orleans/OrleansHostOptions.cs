@@ -38,7 +38,7 @@ internal record OrleansHostOptions
     /// </summary>
     public bool ListensEverywhere { get; init; }
 
-    /// <summary>The port at which the search for a free silo port begins.</summary>
+    /// <summary>The first port to try when searching for a free silo port.</summary>
     public int FirstPort { get; init; } = SiloPorts.FirstSilo;
 
     /// <summary>Whether the silo serves Orleans clients.</summary>

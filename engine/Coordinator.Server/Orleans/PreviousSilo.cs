@@ -14,8 +14,8 @@ internal sealed class PreviousSilo(string dataFolder)
     private readonly string _file = Path.Combine(dataFolder, "orleans.silo");
 
     /// <summary>
-    /// A value that identifies the data folder. A copy of the folder has a different value, so a silo that starts on a
-    /// copy does not assume that the original's silo has exited.
+    /// A value that identifies the data folder. A copy of the folder has a different value. A silo that starts on a
+    /// copy therefore does not assume that the silo using the original folder has exited.
     /// </summary>
     private string FolderMark => FolderLock.MarkOf(dataFolder);
 

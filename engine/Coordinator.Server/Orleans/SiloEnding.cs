@@ -4,8 +4,8 @@ using Orleans.Runtime;
 namespace Coordinator.Server.Orleans;
 
 /// <summary>
-/// Signals when the silo begins to stop. That is later than the application's stop, so that services that stop before
-/// the silo can still release their locks and report their results.
+/// Signals when the silo begins to stop. The signal comes later than the application's shutdown signal, so that
+/// services that stop before the silo can still release their locks and report their results.
 /// </summary>
 internal sealed class SiloEnding : ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {

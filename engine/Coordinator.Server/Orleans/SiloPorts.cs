@@ -50,7 +50,7 @@ internal sealed class SiloPorts : ILifecycleParticipant<ISiloLifecycle>
     /// <summary>Chooses the ports.</summary>
     /// <param name="silo">The silo port, or 0 for any free port.</param>
     /// <param name="gateway">The gateway port, or 0 for any free port.</param>
-    /// <param name="first">The start of the search for a silo port if none was saved.</param>
+    /// <param name="first">The first silo port to try if no port was saved by an earlier start.</param>
     public static async Task<SiloPorts> ChooseAsync(
         string dataFolder, IPAddress address, int silo, int gateway, CancellationToken cancellationToken, int first = FirstSilo) =>
         new(dataFolder, address, silo, gateway, first, silo != 0 && gateway != 0 ? null : await TakeTurnAsync(cancellationToken));

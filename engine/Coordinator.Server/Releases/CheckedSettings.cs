@@ -21,8 +21,8 @@ internal static class CheckedSettings
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Limits how many changes this silo has validated at the same time. An application instance reports results for at
-    /// most <see cref="ClusterRules.ReportedChecksMax"/> proposed changes, and other silos share that capacity.
+    /// Limits the number of concurrent validations that this silo requests. An application instance reports results for
+    /// at most <see cref="ClusterRules.ReportedChecksMax"/> proposed changes, and all silos share that limit.
     /// </summary>
     private static readonly SemaphoreSlim Turns = new(ClusterRules.ReportedChecksMax / 4);
 

@@ -6,9 +6,9 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Releases;
 
 /// <summary>
-/// Cancels settings rollouts that application instances cannot run with. The silo does this itself, because the
-/// instances may lack write permission and the client that started the rollout may have disconnected. If several silos
-/// cancel the same rollout, it is canceled only once.
+/// Cancels a settings rollout when application instances report that they cannot run with the new settings. The silo
+/// performs the cancellation, because the instances may lack write permission and the client that started the rollout
+/// may have disconnected. If several silos cancel the same rollout, it is canceled only once.
 /// </summary>
 internal static class FailedReleases
 {
@@ -40,8 +40,8 @@ internal static class FailedReleases
                 await new ReleaseFlow(store, TimeProvider.System).DropAsync(release.Prefix, release.Id, one.Reason, isPublishedToo: false, limit.Token);
                 log.ReleaseDropped(release.Id, release.Prefix, one.Reason);
             }
-            // Only log the failure. The Raft leader's silo reports the failed rollout again, which retries the
-            // cancellation.
+            // Only log the failure. The cancellation is retried when the Raft leader's silo reports the failed rollout
+            // again.
             catch (Exception e) when (e is CoordinatorException || (e is OperationCanceledException && !abandoned.IsCancellationRequested))
             {
                 log.ReleaseNotDropped(one.Id, e.Message);

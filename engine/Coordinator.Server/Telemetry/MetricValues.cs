@@ -17,8 +17,8 @@ internal abstract class MetricValues(Instrument instrument)
 
     /// <summary>Creates the measurement store for an instrument.</summary>
     /// <returns>
-    /// The store, or null for an unsupported instrument such as an up-down counter, whose value is correct only if it
-    /// is collected from process start.
+    /// The store, or null if the instrument is not supported. For example, an up-down counter is not supported, because
+    /// its value is correct only if it is collected from process start.
     /// </returns>
     public static MetricValues? For(Instrument instrument) =>
         PrometheusNames.IsOf(instrument, typeof(Histogram<>)) ? new HistogramValues(instrument)

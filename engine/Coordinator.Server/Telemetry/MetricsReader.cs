@@ -3,11 +3,12 @@ using System.Diagnostics.Metrics;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Collects metrics for <c>/metrics</c>. Collection starts with the first request, so it costs nothing before then.
+/// Collects metrics for <c>/metrics</c>. Collection starts with the first request to that endpoint, so there is no
+/// overhead until then.
 /// </summary>
 /// <remarks>
 /// This class exists because OpenTelemetry's Prometheus exporter is available only as a prerelease. Up-down counters
-/// are omitted, because their value is correct only if it is collected from process start.
+/// are omitted, because their values are correct only if collection begins at process start.
 /// </remarks>
 internal sealed class MetricsReader : IDisposable
 {
@@ -37,7 +38,10 @@ internal sealed class MetricsReader : IDisposable
         _listener.Start();
     }
 
-    /// <summary>Returns everything measured in this process since the first call, in Prometheus text format.</summary>
+    /// <summary>
+    /// Returns all measurements that this process has recorded since the first call to this method, in Prometheus text
+    /// format.
+    /// </summary>
     public static string ReadProcess() => OfProcess.Value.Read();
 
     public string Read()
@@ -45,7 +49,8 @@ internal sealed class MetricsReader : IDisposable
         PrometheusText text = new();
         lock (_reading)
         {
-            // Export each name once, from the most recently created meter.
+            // Export each metric name only once. If several meters use the same name, use the most recently created
+            // meter.
             MetricValues[] all = [.. _all.GroupBy(values => PrometheusNames.Of(values.Instrument), (_, same) => same.Last())
                 .OrderBy(values => values.Instrument.Name, StringComparer.Ordinal)];
             foreach (MetricValues values in all)

@@ -4,8 +4,8 @@ using System.Text;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Translates instrument names to Prometheus names by OpenTelemetry's rules, so that they match the names of metrics
-/// exported over OTLP.
+/// Translates instrument names to Prometheus metric names. The translation follows OpenTelemetry's rules, so the names
+/// match the names of metrics exported over OTLP.
 /// </summary>
 internal static class PrometheusNames
 {
@@ -20,15 +20,16 @@ internal static class PrometheusNames
     }
 
     /// <summary>
-    /// Returns whether the instrument is a monotonic counter. Any other instrument except a histogram is a gauge.
+    /// Returns whether the instrument is a monotonic counter. Instruments that are neither counters nor histograms are
+    /// exported as gauges.
     /// </summary>
     public static bool IsCounter(Instrument instrument) => IsOf(instrument, typeof(Counter<>)) || IsOf(instrument, typeof(ObservableCounter<>));
 
     public static bool IsOf(Instrument instrument, Type kind) => instrument.GetType().GetGenericTypeDefinition() == kind;
 
     /// <summary>
-    /// Replaces the characters that Prometheus does not allow in a metric or label name. OpenTelemetry names can
-    /// contain only these three such characters.
+    /// Replaces the characters that Prometheus does not allow in a metric or label name. In OpenTelemetry names, the
+    /// only such characters are '.', '-' and '/'.
     /// </summary>
     public static string Plain(string name) => name.Replace('.', '_').Replace('-', '_').Replace('/', '_');
 

@@ -26,7 +26,7 @@ internal sealed class PrometheusText
         return labels.ToString();
     }
 
-    /// <summary>Starts the samples of an instrument.</summary>
+    /// <summary>Writes the HELP and TYPE lines that precede an instrument's samples.</summary>
     public void Begin(Instrument instrument)
     {
         _name = PrometheusNames.Of(instrument);

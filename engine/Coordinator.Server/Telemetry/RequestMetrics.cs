@@ -22,7 +22,8 @@ internal static class RequestMetrics
 
     /// <summary>Counts a request that was rejected for exceeding a quota.</summary>
     /// <param name="quota">
-    /// The kind of quota. It becomes a metric tag, so it must come from a small fixed set and never be a caller's name.
+    /// The kind of quota. The value becomes a metric tag, so it must come from a small fixed set. Never pass a caller's
+    /// name.
     /// </param>
     public static void RejectedByQuota(string quota) =>
         QuotaRejections.Add(1, new KeyValuePair<string, object?>("coordinator.quota", quota));

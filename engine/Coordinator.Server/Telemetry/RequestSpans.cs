@@ -6,8 +6,8 @@ using Coordinator.Server.Http;
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Creates a tracing span for each request on a WebSocket connection, as a child of the client's span. HTTP requests
-/// use ASP.NET Core's spans instead, which <see cref="HttpSpans"/> adjusts.
+/// Creates a tracing span for each request on a WebSocket connection. Each span is a child of the client's span. HTTP
+/// requests use the spans of ASP.NET Core instead (see <see cref="HttpSpans"/>).
 /// </summary>
 internal static class RequestSpans
 {
@@ -46,8 +46,8 @@ internal static class RequestSpans
     }
 
     /// <summary>
-    /// Returns the span name for a request, which is the operation name that the metrics use. Returns null if the
-    /// request is not traced.
+    /// Returns the span name for a request, or null if the request is not traced. The span name is the same as the
+    /// operation name in the metrics.
     /// </summary>
     private static string? NameOf(ClientFrame frame) => frame.BodyCase switch
     {

@@ -1,8 +1,8 @@
 namespace Coordinator.Server.Telemetry;
 
 /// <summary>
-/// Maps each set of metric tags to its time series. A lookup does not allocate, because it runs for every request. This
-/// type is thread-safe.
+/// Maps each set of metric tags to its time series. Lookups run for every request, so they do not allocate. This type
+/// is thread-safe.
 /// </summary>
 internal sealed class SeriesByTags<TSeries>(Func<TSeries> create)
     where TSeries : class

@@ -10,16 +10,17 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Silo.Wire;
 
 /// <summary>
-/// Provides extension methods that add the WebSocket interface, which the .NET client uses, to an ASP.NET Core
-/// application at /v1/connect.
+/// Provides extension methods that add the WebSocket endpoint at /v1/connect to an ASP.NET Core application. The .NET
+/// client connects to this endpoint.
 /// </summary>
 public static class CoordinatorWire
 {
     /// <summary>Adds the WebSocket interface that the .NET client uses.</summary>
     /// <remarks>
-    /// Call this method after <see cref="CoordinatorHttp.UseCoordinatorGuards"/>, which rejects foreign origins, and
-    /// before <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/>, which
-    /// handles all remaining requests.
+    /// Call <see cref="CoordinatorHttp.UseCoordinatorGuards"/> first, so that requests from foreign origins are
+    /// rejected. Call
+    /// <see cref="CoordinatorHttp.MapCoordinatorHttp(IApplicationBuilder, IReadOnlyList{GroupGateway})"/> after this
+    /// method, because that middleware handles all remaining requests.
     /// </remarks>
     /// <param name="app">The application builder.</param>
     /// <param name="gateway">The gateway of the cluster's only Raft group.</param>
@@ -66,8 +67,8 @@ public static class CoordinatorWire
         if (!context.WebSockets.IsWebSocketRequest)
         {
             context.Response.Headers.Upgrade = "websocket";
-            // Announce "close" explicitly, because Kestrel closes the connection after any response whose Connection
-            // header lacks "keep-alive".
+            // Kestrel closes the connection after any response whose Connection header lacks "keep-alive". Include
+            // "close" in the header, so that the client expects this.
             context.Response.Headers.Connection = "upgrade, close";
             await Problems.WriteAsync(context, ErrorCode.InvalidRequest,
                 "This path requires a WebSocket connection.", status: StatusCodes.Status426UpgradeRequired);

@@ -11,14 +11,14 @@ internal sealed class OpenRequests
     private readonly ConcurrentDictionary<long, OpenRequest> _open = new();
     private readonly TaskCompletionSource _empty = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // The count starts at one on behalf of the open connection, so that it reaches zero only after the connection has
-    // closed and all requests are done.
+    // The count starts at one, which represents the open connection. The count therefore reaches zero only after the
+    // connection has closed and all requests are done.
     private int _count = 1;
     private readonly int[] _counts = new int[Enum.GetValues<OpenRequestKind>().Length];
 
     /// <summary>
-    /// Returns the number of pending requests of a kind. Each kind has its own limit, so that acquire requests that
-    /// wait cannot block the releases and keep-alives that they depend on.
+    /// Returns the number of pending requests of a kind. Each kind has its own limit, so that waiting acquire requests
+    /// cannot block lock releases or keep-alives.
     /// </summary>
     public int CountOf(OpenRequestKind kind) => Volatile.Read(ref _counts[(int)kind]);
 
@@ -63,8 +63,8 @@ internal sealed class OpenRequests
     }
 
     /// <summary>
-    /// Cancels all pending requests of a kind. The requests stay registered, because each one must still be sent a
-    /// response.
+    /// Cancels all pending requests of a kind. The requests stay registered, because the server must still send a
+    /// response to each request.
     /// </summary>
     public void Cancel(OpenRequestKind kind)
     {
@@ -97,12 +97,14 @@ internal enum OpenRequestKind
     Request,
 
     /// <summary>
-    /// An acquire request that can wait for the current holder to release the lock. It has its own limit, because the
-    /// holder may need to send further requests first.
+    /// An acquire request that can wait for the current holder to release the lock. These requests have a separate
+    /// limit, because the holder may need to send other requests before it releases the lock.
     /// </summary>
     Wait,
 
-    /// <summary>A release, the cancellation of a wait, or a lease renewal.</summary>
+    /// <summary>
+    /// A request that releases a lock or other resource, cancels a waiting acquire request, or renews a lease.
+    /// </summary>
     Return,
     KeepAlive,
     Watch,
@@ -110,8 +112,8 @@ internal enum OpenRequestKind
 
 /// <summary>
 /// A pending request. Its token is canceled when the response is no longer needed. This object is never disposed,
-/// because the client can abandon the request while the response is being sent. That is safe because it owns no timer
-/// or wait handle.
+/// because the client can abandon the request while the response is being sent. Skipping disposal is safe, because the
+/// object owns no timer or wait handle.
 /// </summary>
 internal sealed class OpenRequest(long correlationId, OpenRequestKind kind) : CancellationTokenSource
 {

@@ -5,9 +5,9 @@ using Coordinator.Silo.Http;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Enforces the per-connection limits on pending requests, and creates the error responses for requests that exceed a
-/// limit or arrive while the silo is stopping. A long-running request, such as a lock wait, never counts toward the
-/// same limit as the requests that could end it.
+/// Enforces the per-connection limits on pending requests. This class also creates the error responses for requests
+/// that exceed a limit or arrive while the silo is stopping. Long-running requests have separate limits. For example,
+/// requests that wait for a lock cannot block the request that releases the lock.
 /// </summary>
 internal sealed class RequestLimits(HttpInterfaceOptions options)
 {
@@ -33,7 +33,7 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
         return kind == OpenRequestKind.Watch ? ErrorCode.TooManyWatches : ErrorCode.Overloaded;
     }
 
-    public ServerFrame Response(ClientFrame frame, ErrorCode code)
+    public ServerFrame Respond(ClientFrame frame, ErrorCode code)
     {
         string message = code switch
         {
@@ -56,8 +56,8 @@ internal sealed class RequestLimits(HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// Replaces a query response that exceeds the client's size limit with an error, because the client would close the
-    /// connection on receiving it. A replica that runs an earlier version can produce such a response.
+    /// Replaces an oversized query response with an error. The client would close the connection if it received a
+    /// response above its size limit. A replica that runs an earlier version can produce such a response.
     /// </summary>
     /// <returns>The size of the error response.</returns>
     public static int RejectTooLarge(ServerFrame response, int bytes)

@@ -1,9 +1,9 @@
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// A memory budget for the large responses of one connection that cannot be sent until the client has read earlier
-/// responses. Requests that wait for budget are served in FIFO order. The budget is never exceeded, except by a single
-/// response that is larger than the whole budget.
+/// Limits the memory that one connection uses for large responses that are waiting to be sent. A response waits until
+/// the client has read earlier responses. Requests that need memory from this budget are served in FIFO order. The
+/// budget is never exceeded, except by a single response that is larger than the whole budget.
 /// </summary>
 internal sealed class ResponseBudget(long maxBytes)
 {
@@ -11,7 +11,9 @@ internal sealed class ResponseBudget(long maxBytes)
     private readonly LinkedList<Waiter> _waiting = new();
     private long _taken;
 
-    /// <summary>Creates an empty reservation in the budget for one response. The caller must dispose it.</summary>
+    /// <summary>
+    /// Creates an empty reservation in the budget for one response. The caller must dispose the reservation.
+    /// </summary>
     public Share Open() => new(this);
 
     private bool TryTake(int bytes)
@@ -41,8 +43,8 @@ internal sealed class ResponseBudget(long maxBytes)
         {
             lock (_lock)
             {
-                // The waiter may have been given its bytes just as it was canceled. In that case, return the bytes to
-                // the budget.
+                // The bytes may have been reserved for the waiting request just as the request was canceled. In that
+                // case, return the bytes to the budget.
                 if (waiter.List is null)
                     _taken -= bytes;
                 else

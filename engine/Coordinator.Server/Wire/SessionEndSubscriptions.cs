@@ -5,9 +5,9 @@ using Coordinator.Grains;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Notifies a client connection when one of its sessions ends. A session is registered once, when the connection first
-/// sends a keep-alive for it. <see cref="Dispose"/> is called after the connection's last request has completed, so no
-/// session is registered afterward.
+/// Notifies a client connection when one of its sessions ends. A session is registered when the connection first sends
+/// a keep-alive for that session. <see cref="Dispose"/> is called after the connection's last request has completed, so
+/// no session can be registered after disposal.
 /// </summary>
 internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gateways, Action<SessionEnded> push, int maxSessions) : IDisposable
 {
@@ -39,7 +39,8 @@ internal sealed class SessionEndSubscriptions(IReadOnlyList<GroupGateway> gatewa
             push(ended);
             Remove(session);
         });
-        // The session may have ended during registration, in which case nothing else disposes the registration.
+        // If the session ended while the callback was being registered, dispose the registration here. No other code
+        // would dispose it.
         if (!_watches.ContainsKey(session))
             watch.Registration.Dispose();
     }

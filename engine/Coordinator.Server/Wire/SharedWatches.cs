@@ -6,18 +6,20 @@ using Google.Protobuf;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Lets watchers share one query to the Raft group if they watch the same data, with the same identity, from the same
-/// position. Each batch of events is read and encoded once, and is then added to every watcher's send queue.
+/// Lets several watchers share one query to the Raft group. The watchers must watch the same data, with the same
+/// identity, from the same position. Each batch of events is read and encoded once, and is then added to every
+/// watcher's send queue.
 /// </summary>
 /// <remarks>
 /// A watcher receives exactly the events that it would receive without sharing (safety rules 22 and 28). Watchers never
-/// wait for each other. A watcher whose send queue is full leaves the shared query, sends the batch itself and then
-/// rejoins. This type is thread-safe.
+/// wait for each other. If a watcher's send queue is full, the watcher leaves the shared query, sends the batch on its
+/// own and then rejoins. This type is thread-safe.
 /// </remarks>
 internal sealed class SharedWatches(CheckedGateway gateway)
 {
     /// <summary>
-    /// The minimum number of watchers of the same data at which sharing a query is worth its overhead.
+    /// A query is shared only if at least this many watchers watch the same data. With fewer watchers, sharing is not
+    /// worth its overhead.
     /// </summary>
     public const int MinWatchers = 8;
 
@@ -107,8 +109,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
                         break;
                     continue;
                 }
-                // If the batch carries an error or only part of a revision, collect the batches and hand them to the
-                // watchers. Each watcher then sends them at its own pace.
+                // This batch contains an error or only part of a revision. Collect the batches until the revision is
+                // complete, and then hand them to the watchers. Each watcher sends the batches at its own pace.
                 owed.Add(page);
                 if (!page.Continues)
                     break;
@@ -170,8 +172,8 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     internal sealed record Question(int Group, Watch Watch);
 
     /// <summary>
-    /// A set of watchers that share one query. It is registered while it has members, and its token is canceled when
-    /// the last member leaves. It owns no timer or wait handle and needs no disposal.
+    /// A set of watchers that share one query. The set stays registered while it has members. Its cancellation token is
+    /// canceled when the last member leaves. The object owns no timer or wait handle and needs no disposal.
     /// </summary>
     internal sealed class Audience(Question question) : CancellationTokenSource
     {
@@ -197,12 +199,15 @@ internal sealed class SharedWatches(CheckedGateway gateway)
     internal sealed class Watcher(SharedWatches shared, int group, Watch watch, Caller caller, WireOutbox outbox, long correlationId) : IDisposable
     {
         /// <summary>
-        /// The data that is watched and the caller's identity, without the position in the event history. Watchers with
-        /// an equal value can share a query.
+        /// Identifies the watched data and the caller, but not the position in the event history. Watchers can share a
+        /// query if their subjects are equal.
         /// </summary>
         public Question Subject { get; } = new(group, SubjectOf(watch));
 
-        /// <summary>The watch request for the changes after the last delivered batch of events.</summary>
+        /// <summary>
+        /// The watch request that fetches the next changes. The request starts after the last delivered batch of
+        /// events.
+        /// </summary>
         public Watch Next { get; private set; } = watch;
 
         public Caller Caller => caller;
@@ -214,17 +219,17 @@ internal sealed class SharedWatches(CheckedGateway gateway)
         public bool IsOneOfMany => shared.CountOf(Subject) >= MinWatchers;
 
         /// <summary>
-        /// Advances the watcher's position past a batch of events that it sent to its client itself, outside the shared
-        /// query.
+        /// Advances the watcher's position past a batch of events. Call this method for a batch that was sent to the
+        /// client outside the shared query.
         /// </summary>
         public void Advance(WatchPage page) => Next = After(Next, page);
 
         /// <summary>
-        /// Joins the shared query and stays in it for as long as each batch of events fits into the connection's send
-        /// queue immediately.
+        /// Joins the shared query. The watcher leaves the query when a batch of events does not immediately fit into
+        /// the connection's send queue.
         /// </summary>
         /// <returns>
-        /// The next batches, which the caller must send itself. Empty if the watch ended without an error.
+        /// The next batches, which the caller must send. The queue is empty if the watch ended without an error.
         /// </returns>
         public Task<Queue<WatchPage>> FollowAsync(CancellationToken abandoned) => shared.FollowAsync(this, abandoned);
 

@@ -19,8 +19,8 @@ internal sealed record WireSettings(
 /// </summary>
 internal sealed class WireConnection : IDisposable
 {
-    // ResponseGrace is the time for pending responses to be sent when the silo stops. CloseGrace is the time for the
-    // client to read why the connection was closed.
+    // ResponseGrace is how long a stopping silo waits for pending responses to be sent. CloseGrace is how long the silo
+    // waits for the client to read the reason for closing the connection.
     private static readonly TimeSpan ResponseGrace = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan CloseGrace = TimeSpan.FromSeconds(2);
 

@@ -12,15 +12,16 @@ namespace Coordinator.Server.Wire;
 /// WebSocket messages.
 /// </summary>
 /// <remarks>
-/// Large query responses and batches of watch events are added only when there is room, and they have the lowest
-/// priority. They therefore do not delay the responses to keep-alives, releases and acquire requests. The queued bytes
-/// never exceed the configured limit. A client that does not read loses its connection without affecting other clients.
+/// Large query responses and batches of watch events have the lowest priority and are added only when the queue has
+/// room. They therefore do not delay the responses to keep-alives, releases and acquire requests. The queued bytes
+/// never exceed the configured limit. If a client stops reading, its connection is aborted and other clients are not
+/// affected.
 /// </remarks>
 internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options) : IDisposable
 {
     /// <summary>
-    /// The maximum size of a response that is queued without waiting for room. Such responses use little memory even if
-    /// the connection has the maximum number of pending requests.
+    /// A response of up to this size is queued immediately, even if the send queue has no room for large frames. Such
+    /// responses use little memory even if the connection has the maximum number of pending requests.
     /// </summary>
     public const int MaxSmallBytes = 4096;
 
@@ -88,7 +89,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     }
 
     /// <summary>
-    /// Completes when there is room for a large frame. If the connection is lost, only cancellation ends the wait.
+    /// Completes when the send queue has room for a large frame. If the connection is lost, only cancellation ends the
+    /// wait.
     /// </summary>
     public async Task WhenRoomAsync(CancellationToken abandoned)
     {
@@ -96,8 +98,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
         {
             TaskCompletionSource room = new(TaskCreationOptions.RunContinuationsAsynchronously);
             room = Interlocked.CompareExchange(ref _room, room, null) ?? room;
-            // Check again before waiting, because a send that completed just before this waiter was registered did not
-            // signal it.
+            // Check again before waiting. A send may have completed just before the wait was registered, and that send
+            // would not have signaled the wait.
             if (HasNoRoom)
                 await room.Task.WaitAsync(abandoned);
         }
@@ -107,7 +109,8 @@ internal sealed class WireOutbox(WebSocket socket, HttpInterfaceOptions options)
     public void Complete() => _waiting.Writer.TryComplete();
 
     /// <summary>
-    /// Runs the send loop until the queue is empty after <see cref="Complete"/> or the connection is lost.
+    /// Runs the send loop. The loop ends when the connection is lost, or when <see cref="Complete"/> has been called
+    /// and the queue is empty.
     /// </summary>
     public async Task RunAsync()
     {

@@ -5,8 +5,8 @@ using Coordinator.Contracts.Framing;
 namespace Coordinator.Server.Wire;
 
 /// <summary>
-/// Reads a connection's messages one at a time into a single buffer. It never buffers more than the message limit, and
-/// nothing is read after an error.
+/// Reads a connection's messages one at a time into a single buffer. The reader never buffers more than the message
+/// size limit, and it stops reading after an error.
 /// </summary>
 internal sealed class WireReader(WebSocket socket)
 {
@@ -37,7 +37,8 @@ internal sealed class WireReader(WebSocket socket)
     }
 
     /// <summary>
-    /// Discards messages until the client closes its side, so that the client can read why it was rejected.
+    /// Discards incoming messages until the client closes the connection. This gives the client time to read the error
+    /// that explains the rejection.
     /// </summary>
     public async Task DiscardAsync(CancellationToken deadline)
     {

@@ -19,8 +19,8 @@ internal sealed class WireRequests(
     private readonly OpenRequests _open = new();
     private readonly RequestLimits _limits = new(options);
 
-    // Queries and transactions have separate memory budgets for their responses, so that queries do not wait behind
-    // transactions that are blocked because there is no quorum.
+    // Queries and transactions have separate memory budgets for their responses. Without a quorum, transactions are
+    // blocked, and a shared budget would make queries wait behind them.
     private readonly ResponseBudget _readRoom = new(options.OutgoingBytesMax);
     private readonly ResponseBudget _transactionRoom = new(options.OutgoingBytesMax);
     private volatile bool _stopping;
@@ -73,7 +73,7 @@ internal sealed class WireRequests(
         }
 
         if (rejected is { } code)
-            Send(request, _limits.Response(frame, code));
+            Send(request, _limits.Respond(frame, code));
         else
             // Do not await, so that requests run concurrently. The connection waits for all of them before it ends.
             _ = kind == OpenRequestKind.Watch ? WatchAsync(request, frame.Group, frame.Watch) : RespondAsync(request, frame);
@@ -139,8 +139,8 @@ internal sealed class WireRequests(
     }
 
     /// <summary>
-    /// Runs a watch. The next batch of events is requested only when the send queue has room for it, so that unsent
-    /// batches do not accumulate for a slow client.
+    /// Runs a watch. The next batch of events is requested only when the send queue has room, so that unsent batches do
+    /// not accumulate for a slow client.
     /// </summary>
     private async Task WatchAsync(OpenRequest request, int group, Watch watch)
     {
@@ -158,8 +158,8 @@ internal sealed class WireRequests(
         }
         catch (OperationCanceledException) when (request.IsCancellationRequested)
         {
-            // Report Stopping, because the client receives this error only if the silo is stopping. The other causes of
-            // cancellation are an abandoned watch and a closed connection, and then nothing reaches the client.
+            // The cancellation has three possible causes: the silo is stopping, the client abandoned the watch, or the
+            // connection closed. Only the first case sends a response to the client, so always report Stopping.
             last = new WatchPage { Error = ErrorCode.Stopping, Message = RequestLimits.Stopping };
         }
         last ??= new WatchPage { Error = ErrorCode.Internal, Message = ErrorText.Of(ErrorCode.Internal) };
@@ -168,8 +168,7 @@ internal sealed class WireRequests(
 
     /// <summary>Sends the watch's batches of events to the client.</summary>
     /// <returns>
-    /// The final batch with the error that ends the watch, which the caller must send. Null if the watch ended without
-    /// an error.
+    /// The final batch if the watch ended with an error, or null otherwise. The caller must send the final batch.
     /// </returns>
     private async Task<WatchPage?> SendPagesAsync(OpenRequest request, int group, Watch watch, IAsyncEnumerator<WatchPage> pages)
     {
@@ -188,8 +187,8 @@ internal sealed class WireRequests(
                     continue;
                 watcher ??= shared.Add(group, watch, caller, outbox, request.CorrelationId);
                 watcher.Advance(page);
-                // Switch to a shared query only after a small batch of events, because the enumerator keeps its last
-                // batch in memory until the watch ends.
+                // Switch to a shared query only if the last batch of events was small. The enumerator keeps that batch
+                // in memory until the watch ends.
                 if (watcher.IsOneOfMany && !page.Continues && page.CalculateSize() <= WireOutbox.MaxSmallBytes)
                     return await SendSharedPagesAsync(request, watcher);
             }
@@ -230,8 +229,8 @@ internal sealed class WireRequests(
 
     private void Send(OpenRequest request, ServerFrame response, int bytes)
     {
-        // The order matters. Free the correlation id first, because the client can reuse it as soon as it reads the
-        // response. Mark the request as done last, after its response is queued.
+        // The order matters. Free the correlation id first, because the client can reuse the id as soon as the response
+        // arrives. Then queue the response. Finally, mark the request as done.
         if (_open.Free(request))
             outbox.Send(response, bytes);
         _open.Done();
@@ -240,8 +239,8 @@ internal sealed class WireRequests(
     private async Task<CommandAnswer> ExecuteAsync(int group, Command command, CancellationToken abandoned)
     {
         CommandAnswer response = await gateway.ExecuteAsync(group, command, caller, abandoned);
-        // When the client closes a session, remove the session's end notification here. This silo may have no replica
-        // of the session's group, in which case the notification would never fire.
+        // When the client closes a session, unsubscribe from the session's end notification here. If this silo has no
+        // replica of the session's group, the notification never fires and the subscription would remain.
         if (command.OperationCase == Command.OperationOneofCase.EndSession && response.Result.Error is ErrorCode.Ok or ErrorCode.SessionNotFound)
             watches.Remove((group, command.SessionId));
         return response;

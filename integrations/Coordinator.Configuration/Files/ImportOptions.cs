@@ -4,8 +4,8 @@ namespace Coordinator.Configuration;
 public sealed record ImportOptions
 {
     /// <summary>
-    /// Gets a value indicating whether keys under the prefix that are not in the imported settings are deleted, so that
-    /// the stored settings match them exactly.
+    /// Gets a value indicating whether the import deletes existing keys under the prefix that are not among the
+    /// imported settings. If so, the stored settings match the imported settings exactly afterward.
     /// </summary>
     /// <value>The default is <see langword="false"/>.</value>
     public bool DeletesOthers { get; init; }

@@ -60,8 +60,8 @@ internal sealed class ImportPlan
     public bool IsEmpty => _written.Count == 0 && _deleted.Count == 0;
 
     /// <summary>
-    /// Transaction conditions that verify that the keys which already match the file have not changed since they were
-    /// read.
+    /// Transaction conditions for the keys that already match the file. The conditions verify that these keys have not
+    /// changed since they were read.
     /// </summary>
     public IReadOnlyList<Check> Checks =>
         [.. _unchanged.DistinctBy(entry => entry.Key).Select(entry => Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision))];
@@ -151,7 +151,7 @@ internal sealed class ImportPlan
         else if (value is JsonObject members && !_deletesOthers)
         {
             JsonObject? stored = present is null ? null : SettingsTransferExtensions.ToObject(present);
-            // An empty object does not remove existing members.
+            // Importing an empty JSON object does not remove the members that are already stored.
             if (members.Count == 0 && (stored is not null || (present is null && _keys.Keys.Any(key => SettingPath.IsBelow(key, path)))))
             {
                 Keep(path);
@@ -237,7 +237,8 @@ internal sealed class ImportPlan
     }
 
     /// <summary>
-    /// Returns whether an application already sees exactly this list at the path, regardless of which keys store it.
+    /// Returns whether the stored settings already produce exactly this list at the path, regardless of which keys
+    /// store the items.
     /// </summary>
     private bool IsInEffect(string path, string list)
     {

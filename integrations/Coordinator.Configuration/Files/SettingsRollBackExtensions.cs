@@ -10,10 +10,10 @@ public static class SettingsRollBackExtensions
     /// Rolls back the settings under a prefix, so that applications see the same settings as at an earlier revision.
     /// </summary>
     /// <remarks>
-    /// This method calls <see cref="CoordinatorConfiguration.RollBackAsync"/> and then restores which keys take
-    /// precedence. If two keys map to one setting, such as "app/Currency" and "app/currency", the key that was written
-    /// last takes effect. The same applies to a feature flag's on/off value and its conditions. A rollback writes both
-    /// keys in the same revision, so this method afterward rewrites the key that was in effect at the earlier revision.
+    /// If two keys map to one setting, such as "app/Currency" and "app/currency", the key that was written last takes
+    /// precedence. The same rule applies to a feature flag's on/off value and its conditions.
+    /// <see cref="CoordinatorConfiguration.RollBackAsync"/> writes both keys in the same revision, which loses their
+    /// order. This method calls it and then rewrites the key that took precedence at the earlier revision.
     /// </remarks>
     /// <param name="configuration">The client's configuration API.</param>
     /// <param name="prefix">
@@ -76,8 +76,8 @@ public static class SettingsRollBackExtensions
     }
 
     /// <summary>
-    /// Returns the keys of feature flag conditions that are overridden by the flag's on/off value now but were not
-    /// overridden at the earlier revision.
+    /// Returns the keys of the feature flag conditions that have become overridden since the earlier revision. A
+    /// condition is overridden when the flag's on/off value takes precedence over it.
     /// </summary>
     private static IEnumerable<string> HiddenSince(IReadOnlyList<ConfigEntry> then, IReadOnlyList<ConfigEntry> now, string prefix) =>
         Hidden(now, prefix).Except(Hidden(then, prefix));

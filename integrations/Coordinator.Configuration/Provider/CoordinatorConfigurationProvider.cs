@@ -38,7 +38,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     // This lock is held while _table is changed or merged into the published settings.
     private readonly SemaphoreSlim _turn = new(1);
 
-    // Replaces the settings for the current asynchronous flow only, while that flow validates a proposed rollout.
+    // Holds the settings of a proposed rollout while the rollout is validated. Only the asynchronous flow that runs
+    // the validation sees these settings.
     private readonly AsyncLocal<SettingsView?> _view = new();
     private volatile int _views;
     private long _revision;
@@ -106,8 +107,8 @@ internal sealed class CoordinatorConfigurationProvider : ConfigurationProvider, 
     }
 
     /// <summary>
-    /// Looks up a setting. If this provider replaces a value as a whole, such as a list, the children of that value in
-    /// earlier configuration sources are hidden.
+    /// Looks up a setting. If this provider replaces a whole value, such as a list, it also hides any child settings
+    /// that earlier configuration sources define for that value.
     /// </summary>
     public override bool TryGet(string key, out string? value)
     {

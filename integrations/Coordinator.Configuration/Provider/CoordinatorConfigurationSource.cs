@@ -49,8 +49,8 @@ internal sealed class CoordinatorConfigurationSource(string prefix, CoordinatorC
                 continue;
             if (source is StreamConfigurationSource { Stream: not null } once)
                 streams.Add((once, Buffer(once)));
-            // Create a new source for a chained configuration, so that disposing the temporary configuration below does
-            // not dispose of the chained one, which the application still uses.
+            // Wrap a chained configuration in a new source that does not own it. Otherwise, disposing the temporary
+            // configuration below would also dispose the chained configuration, which the application still uses.
             earlier.Add(source is ChainedConfigurationSource { Configuration: { } chained }
                 ? new ChainedConfigurationSource { Configuration = chained }
                 : source);

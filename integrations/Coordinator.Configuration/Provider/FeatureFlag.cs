@@ -2,8 +2,9 @@ namespace Coordinator.Configuration.Provider;
 
 /// <summary>
 /// Helpers for Microsoft.FeatureManagement feature flags. A flag has either an on/off value (a switch) or conditions
-/// under "EnabledFor". If both exist, the library still applies the conditions. The provider therefore lets an on/off
-/// value replace the conditions, so that turning a feature off always takes effect.
+/// under "EnabledFor". If a flag has both, Microsoft.FeatureManagement still applies the conditions. Coordinator's
+/// configuration provider therefore lets an on/off value replace the conditions, so that turning a feature off always
+/// takes effect.
 /// </summary>
 internal static class FeatureFlag
 {

@@ -7,14 +7,17 @@ namespace Coordinator.Configuration.Provider;
 
 /// <summary>
 /// The file that caches the latest settings locally, so that the application can start without the cluster. The file is
-/// always either complete or missing. A file that was modified or belongs to another prefix is rejected entirely.
+/// never left partially written. The whole file is rejected if it was modified or was written for a different key
+/// prefix.
 /// </summary>
 internal sealed class SettingsCopy(string file, string prefix)
 {
     private const string Format = "coordinator-settings-1";
 
     /// <summary>Writes the file atomically.</summary>
-    /// <param name="releases">All active rollouts, because instances with different labels may share the file.</param>
+    /// <param name="releases">
+    /// All active rollouts. The file stores every rollout, because instances with different labels may share the file.
+    /// </param>
     /// <exception cref="IOException">The file cannot be written.</exception>
     public void Write(string clusterId, long revision, IEnumerable<ConfigEntry> entries, IReadOnlyList<ConfigEntry> releases)
     {
@@ -121,8 +124,8 @@ internal sealed class SettingsCopy(string file, string prefix)
 
     private sealed record Content(string? Format, string? Prefix, long Revision, string? Sha256, IReadOnlyList<Item>? Items)
     {
-        // The following properties are excluded from the Sha256 checksum, because earlier versions of this library may
-        // share the file and do not know them.
+        // The following properties are excluded from the Sha256 checksum. Earlier versions of this library may share
+        // the file, and those versions do not recognize these properties.
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         [JsonPropertyOrder(-1)]
         public string? Cluster { get; init; }

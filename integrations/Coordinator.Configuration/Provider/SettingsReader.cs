@@ -19,9 +19,9 @@ internal static class SettingsReader
     private const double LinearizableShare = 0.8;
 
     /// <summary>
-    /// The fraction of the startup timeout after which the linearizable read is canceled. It is slightly larger than
-    /// <see cref="LinearizableShare"/>, so that the client's own timeout, which has a more informative message, expires
-    /// first.
+    /// The fraction of the startup timeout after which the linearizable read is canceled. The value is slightly larger
+    /// than <see cref="LinearizableShare"/>, so that the client's own timeout expires first. The client's timeout
+    /// produces a more informative error message.
     /// </summary>
     private const double MaxLinearizableShare = 0.85;
 
@@ -70,8 +70,8 @@ internal static class SettingsReader
     }
 
     /// <summary>
-    /// For each key with an invalid value, reads earlier values until it finds a valid one, and gives that value to the
-    /// table.
+    /// For each key with an invalid value, searches the key's history for the latest valid value and passes that value
+    /// to the settings table.
     /// </summary>
     /// <remarks>
     /// The most recently changed keys are read first, because the history of older changes may be compacted. The reads

@@ -14,8 +14,8 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class SettingsTable(string prefix, ILogger log)
 {
     /// <summary>
-    /// The maximum size, in bytes, of a feature flag's on/off value. It fits "false" in UTF-16 with a byte order mark
-    /// and a line break.
+    /// The maximum size, in bytes, of a feature flag's on/off value. The limit is large enough for "false" in UTF-16
+    /// with a byte order mark and a line break.
     /// </summary>
     private const int MaxSwitchBytes = 16;
 
@@ -53,8 +53,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         _entries[entry.Key] = entry;
         StoredSetting? setting = StoredSetting.Read(entry, SettingPath.Of(entry.Key, prefix), out string? problem);
         Used? former = _used.GetValueOrDefault(entry.Key);
-        // A value that looks like malformed JSON may be intended as plain text, so accept it. If the previous value was
-        // a JSON document, treat the new value as a mistake and keep the previous one.
+        // Accept a value that looks like malformed JSON, because the value may be intended as plain text. However, if
+        // the previous value was a JSON document, treat the new value as a mistake and keep the previous value.
         if (setting is not null && (problem is null || former?.Setting.IsDocument != true))
         {
             _used[entry.Key] = new Used(entry, setting, IsDoubtful: problem is not null);
@@ -72,9 +72,12 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     }
 
     /// <summary>
-    /// Offers a previous value for a <see cref="Broken"/> key. Call this with the newest value first.
+    /// Supplies a previous value as a possible replacement for the invalid value of a <see cref="Broken"/> key. Supply
+    /// the previous values from newest to oldest.
     /// </summary>
-    /// <returns>True if the key is resolved, or false if the caller should offer the next older value.</returns>
+    /// <returns>
+    /// True if the search for this key is complete, or false if the caller should supply the next older value.
+    /// </returns>
     public bool PutFormer(ConfigEntry former)
     {
         if (!_entries.TryGetValue(former.Key, out ConfigEntry? entry) || !IsBroken(entry))
@@ -82,9 +85,9 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         if (StoredSetting.Read(former, SettingPath.Of(former.Key, prefix), out string? problem) is not { } setting)
             return false;
         bool isCertain = problem is null;
-        // Use the previous value if the current one is unusable, or if the current one is malformed JSON and the
-        // previous one was a valid JSON document. If the previous value was plain text, the current value is taken as
-        // text too.
+        // Use the previous value in two cases. In the first case, the current value is unusable. In the second case,
+        // the current value is malformed JSON and the previous value was a valid JSON document. If the previous value
+        // was plain text, treat the current value as plain text too.
         if (!_used.ContainsKey(former.Key) || (isCertain && setting.IsDocument))
         {
             IsChanged = true;
@@ -102,8 +105,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
     }
 
     /// <summary>
-    /// Sorts entries by increasing precedence. The internal keys that store rollouts are skipped. They are among the
-    /// entries only if the prefix is empty.
+    /// Sorts entries by increasing precedence, and skips the internal keys that store rollouts. Those internal keys
+    /// appear in the input only if the prefix is empty.
     /// </summary>
     public static IEnumerable<ConfigEntry> InOrder(IEnumerable<ConfigEntry> entries, string prefix) => entries
         .Where(entry => !ReleaseNames.IsRelease(entry.Key))
@@ -112,8 +115,8 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         .ThenBy(entry => entry.Key, StringComparer.Ordinal);
 
     /// <summary>
-    /// Sorts entries as <see cref="InOrder"/> does, and omits the conditions of a feature flag if the flag was set to
-    /// true or false after the conditions were written.
+    /// Sorts entries as <see cref="InOrder"/> does, and omits outdated feature flag conditions. A condition is outdated
+    /// if its flag was later set to true or false.
     /// </summary>
     public static IEnumerable<ConfigEntry> InEffect(IEnumerable<ConfigEntry> entries, string prefix)
     {
@@ -150,8 +153,10 @@ internal sealed class SettingsTable(string prefix, ILogger log)
         return merged;
     }
 
-    /// <summary>Returns the settings as they would be if these changes were written last.</summary>
-    /// <param name="unreadable">A description of the invalid values, or null if all are valid.</param>
+    /// <summary>
+    /// Returns the settings that would result from writing the given changes after all current entries.
+    /// </summary>
+    /// <param name="unreadable">A description of the invalid values, or null if all values are valid.</param>
     public MergedSettings MergeWith(IReadOnlyList<StoredChange> changes, out string? unreadable)
     {
         unreadable = null;

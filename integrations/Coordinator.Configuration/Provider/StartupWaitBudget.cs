@@ -12,8 +12,8 @@ namespace Coordinator.Configuration.Provider;
 internal sealed class StartupWaitBudget
 {
     /// <summary>
-    /// The minimum time that a source waits even if the shared timeout is used up. It is enough to check whether the
-    /// cluster is available again.
+    /// The minimum time that a configuration source waits, even if the shared startup timeout is used up. This time is
+    /// long enough to check whether the cluster is available again.
     /// </summary>
     private static readonly TimeSpan MinLeft = TimeSpan.FromMilliseconds(100);
 

@@ -4,13 +4,14 @@ using Coordinator.Client;
 namespace Coordinator.Configuration.Provider;
 
 /// <summary>
-/// The settings that one key's value produces, which are either a single setting or all settings in a JSON document.
+/// The settings that one key's value produces. A plain value produces a single setting, and a JSON document produces
+/// all the settings that it contains.
 /// </summary>
 /// <param name="Path">The key's path.</param>
 /// <param name="Settings">The settings by full path.</param>
 /// <param name="Replaced">
-/// The paths whose existing children this value removes. These are the paths of its lists, and the condition paths of
-/// the feature flags that it sets to true or false.
+/// The paths whose existing child settings this value removes. They include the path of each list in the value. If the
+/// value sets a feature flag to true or false, they also include the paths of that flag's conditions.
 /// </param>
 /// <param name="IsDocument">Whether the value is a JSON object or list.</param>
 internal sealed record StoredSetting(
@@ -60,7 +61,7 @@ internal sealed record StoredSetting(
         return rest is ['{' or '[', ..];
     }
 
-    /// <summary>Returns whether the text is read back unchanged if it is stored as plain text.</summary>
+    /// <summary>Returns whether the text can be stored as plain text and read back unchanged.</summary>
     public static bool IsPlain(string text) =>
         !MayBeJson(text) && TextDecoder.WithoutLineEnd(text).Length == text.Length && !text.Contains('\0') && !text.StartsWith('\uFEFF');
 

@@ -35,8 +35,8 @@ public sealed class SettingsRelease
     public DateTimeOffset At => _release.At;
 
     /// <summary>
-    /// Gets the keys that the rollout changes. The list is empty if the settings already had the new values, in which
-    /// case there is nothing to publish or drop.
+    /// Gets the keys that the rollout changes. The list is empty if the settings already had the new values. In that
+    /// case, there is nothing to publish or drop.
     /// </summary>
     public IReadOnlyList<string> Keys => [.. _release.Changes.Select(change => change.Key)];
 
@@ -56,8 +56,8 @@ public sealed class SettingsRelease
     /// seconds.
     /// </summary>
     /// <remarks>
-    /// Before the rollout is published, it targets the instances with its label, and at least one such instance must
-    /// exist. After it is published, it targets all running instances.
+    /// An unpublished rollout targets the instances that have the rollout's label, and at least one such instance must
+    /// exist. A published rollout targets all running instances.
     /// </remarks>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A task that completes when the targeted instances have adopted the rollout.</returns>

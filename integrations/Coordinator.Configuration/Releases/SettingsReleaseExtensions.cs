@@ -11,8 +11,8 @@ namespace Coordinator.Configuration;
 public static class SettingsReleaseExtensions
 {
     /// <summary>
-    /// Rolls out changes to the settings under a prefix after all instances that use those settings have validated
-    /// them.
+    /// Rolls out changes to the settings under a prefix. The changes take effect only after every instance that uses
+    /// those settings has validated the changes.
     /// </summary>
     /// <remarks>
     /// Each instance binds and validates its options with the new values while it keeps running with its current
@@ -25,9 +25,10 @@ public static class SettingsReleaseExtensions
     /// </param>
     /// <param name="changes">The settings to change.</param>
     /// <param name="first">
-    /// One of the instances' <see cref="CoordinatorClientOptions.Labels"/>, or <see langword="null"/> to publish
-    /// immediately. Only instances with this label use the changes until the rollout is published or dropped. The
-    /// rollout is dropped automatically if one of them cannot run with it.
+    /// The label of the instances that receive the changes first (see <see cref="CoordinatorClientOptions.Labels"/>),
+    /// or <see langword="null"/> to publish immediately. Only instances with this label use the changes until the
+    /// rollout is published or dropped. The rollout is dropped automatically if any of these instances cannot run with
+    /// the changes.
     /// </param>
     /// <param name="options">The rollout options, or <see langword="null"/> to use the defaults.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>

@@ -101,8 +101,8 @@ internal static class AccessCommands
     }
 
     /// <summary>
-    /// Returns the name prefixes for which the caller has any permission. A prefix comes before the longer prefixes
-    /// that it contains. An empty string stands for all names.
+    /// Returns the name prefixes for which the caller has any permission. The list is in ordinal order, so "a/" comes
+    /// before "a/b/". An empty string stands for all names.
     /// </summary>
     public static async Task<string[]> GrantedPrefixesAsync(ParseResult parsed, CancellationToken cancelled)
     {
@@ -114,7 +114,7 @@ internal static class AccessCommands
         }
         catch (CoordinatorException e) when (e.Code == ErrorCodes.UnknownPath)
         {
-            // The server runs the first version, which has no access control, so all names are allowed.
+            // The server runs the first Coordinator version, which has no access control, so all names are allowed.
             return [""];
         }
         return caller["grants"] is { } grants && !caller["operator"]!.GetValue<bool>()

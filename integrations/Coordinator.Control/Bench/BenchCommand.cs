@@ -7,9 +7,9 @@ namespace Coordinator.Control;
 
 /// <summary>The "bench" command, which measures the cluster's performance from a few clients on this machine.</summary>
 /// <remarks>
-/// The benchmark uses unique lock names and keys. The keys are bound to its sessions, so they are deleted even if the
-/// command is killed. It limits its writes, so that it does not push other users' changes out of the configuration
-/// history.
+/// The benchmark uses unique lock names and keys. The keys are bound to the benchmark's sessions, so the keys are
+/// deleted even if the command is killed. The number of writes is limited, so that the benchmark does not push other
+/// users' changes out of the configuration history.
 /// </remarks>
 internal static class BenchCommand
 {
@@ -71,7 +71,8 @@ internal static class BenchCommand
     /// <param name="duration">The duration of each benchmark.</param>
     public static async Task<List<BenchFigures>> MeasureAsync(Func<CoordinatorClient> open, int count, TimeSpan duration, CancellationToken cancelled)
     {
-        // Use one namespace, so that only one group is measured in a cluster with several groups.
+        // Give all names the same first path segment. They then map to one Raft group, so only that group is measured
+        // even if the cluster has several groups.
         string prefix = $"coordctl-bench-{Guid.NewGuid():N}/";
         byte[] value = new byte[ValueBytes];
         PutOptions bound = new() { BindToSession = true };

@@ -72,8 +72,8 @@ internal static class ClusterCommands
         transfer.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            // Read the status before the transfer. If that read failed after the transfer, the command would report an
-            // error although the transfer succeeded.
+            // Read the status before the leadership transfer. Otherwise, a failed status read would make the command
+            // report an error even though the transfer succeeded.
             JsonObject status = await ReadStatusAsync(parsed, cancelled);
             GroupInfo group = await client.Cluster.TransferLeadershipAsync(parsed.GetValue(peer), parsed.GetValue(Group) ?? 0, cancelled);
             if (Output.IsJson(parsed))
@@ -110,9 +110,9 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Returns the feature level to confirm when the user does not specify one. This is the highest level that all
-    /// servers support. If that is not above the current level, the highest level that coordctl knows is returned
-    /// instead, so that the cluster's error names the server that is not upgraded.
+    /// Returns the feature level to confirm if the user does not specify a level. Normally, the result is the highest
+    /// level that all servers support. If the cluster is already at that level, the result is the highest level that
+    /// coordctl knows. The cluster's error response then names the server that has not been upgraded.
     /// </summary>
     internal static int LevelToConfirm(IReadOnlyList<GroupInfo> groups)
     {

@@ -80,7 +80,7 @@ internal static class OperatorCommands
         rebuild.SetAction(async (parsed, cancelled) =>
         {
             string? confirmed = parsed.GetValue(yes);
-            // A user who must confirm interactively needs to see what will be lost, even with --json.
+            // If the command prompts for confirmation, show the user which data will be lost, even with --json.
             TextWriter output = !Output.IsJson(parsed) ? Console.Out : confirmed is null ? Console.Error : TextWriter.Null;
             await survivors.CreateCommand(parsed, GroupText(parsed), output).RebuildAsync(parsed.GetRequiredValue(path), confirmed, cancelled);
             if (Output.IsJson(parsed))

@@ -29,10 +29,12 @@ internal sealed record ShownPlan(
 /// <summary>A surviving peer in a recovery plan.</summary>
 /// <param name="Source">The location that the peer's data was read from.</param>
 /// <param name="DroppedFrom">
-/// The index of the peer's first log entry that is not in the log chosen for the rebuild, or null if that log contains
-/// all of the peer's entries.
+/// The index of the first log entry of this peer that the rebuild discards, or null if the rebuild keeps all of the
+/// peer's entries.
 /// </param>
-/// <param name="WentBack">The evidence that the peer's database was rolled back, or null if it was not.</param>
+/// <param name="WentBack">
+/// The evidence that the peer's database was rolled back, or null if no rollback was detected.
+/// </param>
 internal sealed record ShownSurvivor(
     long Peer, string Source, bool IsBest, long LastTerm, long FirstIndex, long LastIndex, long CommitIndex, long? DroppedFrom, string? WentBack);
 

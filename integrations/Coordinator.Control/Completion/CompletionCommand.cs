@@ -74,9 +74,8 @@ internal static class CompletionCommand
             string word = ((TextCompletionContext)typed.GetCompletionContext()).AtCursorPosition(at).WordToComplete;
             foreach (CompletionItem item in typed.GetCompletions(at))
             {
-                // Suggest options only after the user has typed the first character of one. This includes "/?", the
-                // Windows help option. Skip names that contain control characters, because the output has one name per
-                // line.
+                // Suggest options only after the user has typed '-' or '/'. The slash starts "/?", the Windows help
+                // option. Skip names that contain control characters, because the output has one name per line.
                 if (item.Label.StartsWith(word, StringComparison.Ordinal) && (word.Length > 0 || item.Label[0] is not ('-' or '/'))
                     && !item.Label.Any(char.IsControl))
                 {

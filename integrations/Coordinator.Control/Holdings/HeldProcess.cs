@@ -15,12 +15,12 @@ internal static class HeldProcess
 
     private const UnixFileMode Executable = UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
-    // A command prefix that restores the default SIGPIPE handling, using GNU env. .NET ignores SIGPIPE, and child
+    // A command prefix that uses GNU env to restore the default SIGPIPE handling. .NET ignores SIGPIPE, and child
     // processes would otherwise inherit that setting.
     private static readonly string[] EndsWithItsPipe = [Env, "--default-signal=PIPE"];
 
-    // A command prefix that uses setpriv from util-linux, so that the kernel kills the child process when the thread
-    // that started it exits.
+    // A command prefix that uses setpriv from util-linux. With this prefix, the kernel kills the child process when the
+    // parent thread exits.
     private static readonly string[] BoundToParent = ["setpriv", "--pdeathsig", "KILL", "--"];
 
     private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(30);
@@ -37,8 +37,8 @@ internal static class HeldProcess
         IReadOnlyList<string> command, IReadOnlyDictionary<string, string> variables, Signals signals, CancellationToken lost)
     {
         TaskCompletionSource<int?> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // Start the child process from a dedicated thread that lives as long as the process, because on Linux the
-        // kernel kills the process when that thread exits.
+        // Start the child process from a dedicated thread that lives as long as the child process. On Linux, the kernel
+        // kills the child process when the starting thread exits.
         new Thread(() =>
         {
             try
@@ -86,8 +86,8 @@ internal static class HeldProcess
     }
 
     /// <summary>
-    /// Waits until the descendants of the child process that received a stop signal have exited. The lock must be held
-    /// until then, so that they do not run concurrently with the next lock holder.
+    /// Waits for the child process's descendants to exit after a stop signal. The lock must be held until they have
+    /// exited, so that no descendant runs concurrently with the next lock holder.
     /// </summary>
     private static void WaitForOthers(Signals signals, ProcessFamily family, CancellationToken lost)
     {
@@ -96,7 +96,7 @@ internal static class HeldProcess
         while (left.Count > 0 && !lost.WaitHandle.WaitOne(family.LookInterval))
         {
             left = family.Living(left);
-            // Search again, because the processes may have started new ones before they exited.
+            // Search again, because the exited processes may have started other processes.
             if (left.Count == 0)
                 left = signals.FindLeft();
             // On a repeated signal, show the user which processes are still running.

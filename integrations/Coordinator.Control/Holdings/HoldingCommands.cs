@@ -104,12 +104,12 @@ internal static class HoldingCommands
     }
 
     /// <summary>
-    /// Finds which kind of resource with this name is held. The result must be unique, but a lock and a lease, for
-    /// example, can have the same name.
+    /// Finds the kind of the held resource that has the given name. Resources of different kinds, such as a lock and a
+    /// lease, can share a name. The method throws if several such resources are held.
     /// </summary>
     /// <remarks>
-    /// A caller with permission to request a release can also see the resource. A caller with permission to force a
-    /// release may not be able to see it. In that case the lookup fails, and the caller must specify --kind.
+    /// Permission to request a release includes permission to see the resource, but permission to force a release does
+    /// not. If the caller cannot see the resource, the lookup fails and the caller must specify --kind.
     /// </remarks>
     /// <returns>The kind, or null if no resource with this name is held.</returns>
     private static async Task<HoldingKind?> FindKindAsync(CoordinatorClient client, string name, bool isForced, CancellationToken cancelled)

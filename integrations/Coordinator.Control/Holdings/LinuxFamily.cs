@@ -19,8 +19,8 @@ internal sealed class LinuxFamily : UnixFamily
     private const int ForegroundField = 5;
     private const int StartField = 19;
 
-    // The children that coordctl had before it started the command. They exist if a shell replaced itself with coordctl
-    // through exec, and they do not belong to the command.
+    // The child processes that coordctl had before it started the command. These processes do not belong to the
+    // command. coordctl inherits such processes when a shell starts coordctl with exec.
     private readonly HashSet<StartedProcess> _before;
 
     public LinuxFamily()

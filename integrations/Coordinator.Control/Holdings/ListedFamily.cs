@@ -57,7 +57,7 @@ internal sealed class ListedFamily : UnixFamily
             })!;
             string response = ps.StandardOutput.ReadToEnd();
             ps.WaitForExit();
-            // Retry if ps was killed, because Ctrl-C in the terminal reaches it too.
+            // Retry if ps was killed, because Ctrl-C in the terminal also sends a signal to ps.
             if (ps.ExitCode <= EndedBySignal)
                 return response;
         }

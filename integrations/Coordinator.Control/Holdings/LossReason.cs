@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Determines why a lock or leadership was lost. It acts as the client's logger and recognizes the relevant messages by
-/// their stable event ids.
+/// Determines why a lock or leadership was lost. This class acts as the client's logger and recognizes the relevant log
+/// messages by their stable event ids.
 /// </summary>
 internal sealed class LossReason : ILoggerFactory, ILogger
 {
@@ -17,8 +17,9 @@ internal sealed class LossReason : ILoggerFactory, ILogger
     private volatile string? _loss;
 
     /// <summary>
-    /// The reason for the loss. This is the first connection error if the cluster became unreachable, and otherwise the
-    /// client's log message about the loss. Empty if the reason is unknown.
+    /// The reason why the lock or leadership was lost. If the cluster became unreachable, the reason is the first
+    /// connection error. Otherwise, the reason is the client's log message about the loss. Empty if the reason is
+    /// unknown.
     /// </summary>
     public string Text => _problem ?? _loss ?? "";
 

@@ -2,8 +2,8 @@ namespace Coordinator.Control;
 
 /// <summary>
 /// Tracks the descendants of the child process that coordctl runs. The child process itself is not included and may
-/// have exited. A process that starts its own Unix session, or leaves the Windows job object, is meant to keep running.
-/// Such a process and its descendants are not tracked.
+/// have exited. If a descendant starts its own Unix session or leaves the Windows job object, this class assumes that
+/// the descendant is meant to keep running. That process and its own descendants are not tracked.
 /// </summary>
 internal abstract class ProcessFamily : IDisposable
 {
@@ -59,7 +59,9 @@ internal abstract class ProcessFamily : IDisposable
     {
     }
 
-    /// <summary>Kills all descendants, including those that start in the meantime.</summary>
+    /// <summary>
+    /// Kills all descendants of the child process, including descendants that start while this method runs.
+    /// </summary>
     public void KillAll(int command)
     {
         HashSet<StartedProcess> killed = [];
@@ -72,6 +74,7 @@ internal abstract class ProcessFamily : IDisposable
 
 /// <summary>Identifies a process.</summary>
 /// <param name="Started">
-/// The start time as the system reports it. A process id can be reused, but not together with the same start time.
+/// The start time as the system reports it. The system can reuse a process id, but the combination of id and start time
+/// is unique.
 /// </param>
 internal readonly record struct StartedProcess(int Id, string Started);

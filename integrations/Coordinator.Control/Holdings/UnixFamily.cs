@@ -23,8 +23,8 @@ internal abstract class UnixFamily : ProcessFamily
         }
         return [.. found.Where(one => !one.HasEnded).Select(one => one.Process)];
 
-        // A descendant must be in coordctl's Unix session or, if the child process started its own session, in that
-        // session.
+        // A process counts as a descendant only if it is in coordctl's Unix session or in a session that the child
+        // process started.
         bool IsFamilyMember(ListedProcess one) => one.Process.Id != command && SessionOf(one.Process.Id) is var its && (its == session || its == command);
     }
 

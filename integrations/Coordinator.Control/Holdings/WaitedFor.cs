@@ -24,8 +24,8 @@ internal sealed class WaitedFor
 
     /// <summary>Reads which resources the sessions wait for.</summary>
     /// <param name="prefixes">
-    /// The name prefixes for which the caller has permissions. A prefix must come before the longer prefixes that it
-    /// contains. An empty string stands for all names.
+    /// The name prefixes for which the caller has permissions. A prefix such as "a/" must come before longer prefixes
+    /// such as "a/b/". An empty string stands for all names.
     /// </param>
     public static async Task<WaitedFor> ReadAsync(CoordinatorClient client, IReadOnlyList<string> prefixes, CancellationToken cancelled)
     {
@@ -50,8 +50,8 @@ internal sealed class WaitedFor
                 }
                 catch (CoordinatorException e) when (VisibleHoldings.IsHidden(e))
                 {
-                    // Skip this prefix. The caller's permission for it may cover only other kinds of resource or
-                    // configuration keys. IsAll then reports that the result is incomplete.
+                    // Skip this prefix, because the caller's permission may cover only configuration keys or other
+                    // kinds of resource. IsAll then reports that the result is incomplete.
                 }
             }
             isAll &= read.Contains("");

@@ -6,8 +6,8 @@ using Microsoft.Win32.SafeHandles;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Tracks descendants with a Windows job object that contains this process and everything that it starts. If this
-/// process exits for any reason before disposal, Windows kills all of them.
+/// Tracks descendant processes with a Windows job object, which contains this process and every process that it starts.
+/// If this process exits for any reason before this object is disposed, Windows kills all processes in the job object.
 /// </summary>
 internal sealed class WindowsFamily : ProcessFamily
 {

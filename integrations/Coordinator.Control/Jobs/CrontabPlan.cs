@@ -9,8 +9,8 @@ namespace Coordinator.Control;
 internal static class CrontabPlan
 {
     /// <summary>
-    /// The number of times that a run can be lost before it is no longer restarted. The limit keeps a run that crashes
-    /// its machine from crashing every machine in turn.
+    /// The maximum number of times that a job run is lost with its machine before the run is no longer restarted.
+    /// Without this limit, a run that crashes one machine would crash every machine in turn.
     /// </summary>
     public const int MaxLosses = 3;
 
@@ -25,8 +25,8 @@ internal static class CrontabPlan
         if (job.Run is { } run)
         {
             // If the due time is still in the future by the cluster's clock, this machine's clock is ahead. Wait until
-            // the due time instead of giving up, because the current run may end by then and cron on the other machines
-            // may not start the job again.
+            // the due time instead of giving up. The current run may have ended by then, and the other machines may not
+            // invoke the job again.
             long untilDueMs = dueUnixMs - (run.StartedUnixMs + run.StartedAgoUs / 1000);
             if (untilDueMs > 0)
                 return new CrontabStep.Wait(TimeSpan.FromMilliseconds(untilDueMs));

@@ -22,8 +22,8 @@ internal sealed class CrontabRun(
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How long to wait for a run to become due by the cluster's clock before warning that this machine's clock is
-    /// ahead. Synchronized clocks never differ this much.
+    /// If a run is still not due by the cluster's clock after this much waiting, coordctl warns that this machine's
+    /// clock is ahead. Synchronized clocks never differ this much.
     /// </summary>
     private static readonly TimeSpan MaxEarly = TimeSpan.FromMinutes(3);
 
@@ -69,8 +69,8 @@ internal sealed class CrontabRun(
                 }
             }
         }
-        // The job's command has already run once, so return that attempt's exit code if an error or a signal prevents
-        // the retry.
+        // An error or a signal prevented the retry. The job's command has already run once, so return the exit code of
+        // that attempt.
         catch (Exception e) when (code is not null && e is OperationCanceledException or CoordinatorException or TimeoutException)
         {
             report($"{name}: the run will not be retried on this machine. "
@@ -245,14 +245,14 @@ internal sealed class CrontabRun(
 }
 
 /// <summary>The options of "coordctl job run".</summary>
-/// <param name="IsAgainIfLost">Whether another machine restarts the run if the machine that runs it dies.</param>
+/// <param name="IsAgainIfLost">Whether another machine restarts the run if the executing machine dies.</param>
 /// <param name="Restore">
-/// Whether to restore this invocation's schedule if a different schedule has replaced it in the cluster.
+/// Whether to write this invocation's schedule back to the cluster if a different schedule has replaced it.
 /// </param>
 /// <param name="Now">Whether to run the job once now, outside the schedule.</param>
 /// <param name="IsVerbose">
-/// Whether to print why the job does not run on this machine. It is off by default, because cron would mail that output
-/// from every machine that does not run the job.
+/// Whether to print why the job does not run on this machine. The option is off by default, because cron would mail
+/// that output from every machine that does not run the job.
 /// </param>
 internal sealed record CrontabOptions(bool IsAgainIfLost = false, bool Restore = false, bool Now = false, bool IsVerbose = false);
 

@@ -7,7 +7,7 @@ namespace Coordinator.Control;
 /// <summary>Runs one attempt of a job's command and determines the result to report to the cluster.</summary>
 /// <param name="isAgainIfLost">Whether another machine restarts the run if this machine dies or shuts down.</param>
 /// <param name="killDelay">
-/// How long the command has to exit after it exceeds its time limit and receives SIGTERM. It is killed after that.
+/// The delay between sending SIGTERM to a command that exceeded its time limit and killing the command.
 /// </param>
 internal sealed class JobProcess(
     IReadOnlyList<string> command, Signals signals,

@@ -160,8 +160,8 @@ internal static class HistoryCommands
                 if (from > 1 && await configuration.GetAsync(key, new ReadOptions { Revision = from - 1 }, cancelled) is { } oldest)
                 {
                     changes.Add(new ShownChange(ConfigChangeKind.Put, key, null, ShownEntry.Of(oldest), oldest.ModifyRevision, oldest.ModifiedAt));
-                    // Return early if the key has not changed since the oldest retained revision. A watch would report
-                    // that only after a delay.
+                    // Return early if the key has not changed since the oldest retained revision. A watch would take
+                    // longer to show that there are no changes.
                     if ((await configuration.GetAsync(key, cancellationToken: cancelled))?.ModifyRevision == oldest.ModifyRevision)
                         return changes;
                 }

@@ -6,7 +6,8 @@ using Coordinator.Installation.Operator;
 namespace Coordinator.Control;
 
 /// <summary>
-/// Reads files and standard input. The encoding is detected from the bytes, except for legacy code pages.
+/// Reads text from files and standard input. Unicode encodings are detected automatically. A legacy code page must be
+/// specified.
 /// </summary>
 internal static class InputText
 {

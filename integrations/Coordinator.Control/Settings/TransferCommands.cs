@@ -116,14 +116,14 @@ internal static class TransferCommands
             }
             IReadOnlyList<Setting> read = SettingsFile.Parse(
                 InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
-            // Reject a setting name with an empty segment before merging the files. After the merge, the empty segment
-            // could no longer be detected, and it would collapse the sibling settings into one.
+            // Reject setting names that have an empty segment before the files are merged. Merging would hide the empty
+            // segment and collapse the sibling settings into one setting.
             if (read.FirstOrDefault(one => one.Path.Split([":", "/", "__"], StringSplitOptions.None).Contains("")) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (files.Length == 1)
                 return read;
-            // The description passed here must not end with the file name, because SettingsFile.Parse selects the
-            // parser by the extension at the end of the description.
+            // The second argument describes the source for error messages. It must not end with the file name, because
+            // SettingsFile.Parse selects the parser by the extension at the end of that text.
             settings.AddRange(AsJson(read, $"{file} converted to JSON"));
         }
         // Merge the files by converting them to JSON and back, because a later file may override only part of an object

@@ -8,7 +8,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
 {
     /// <summary>
     /// The tag of the readiness check, which fails while the cluster cannot serve this instance. Do not route requests
-    /// to an instance that fails it.
+    /// to an instance that fails this check.
     /// </summary>
     public const string ReadyTag = "ready";
 

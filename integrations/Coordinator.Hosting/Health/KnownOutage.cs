@@ -1,8 +1,8 @@
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Notifies the readiness check of an outage that Coordinator has detected while it is hosted inside the application's
-/// own process. This class is thread-safe.
+/// Notifies the readiness check when Coordinator detects an outage. This class is used when Coordinator runs inside the
+/// application's own process, and it is thread-safe.
 /// </summary>
 internal sealed class KnownOutage
 {

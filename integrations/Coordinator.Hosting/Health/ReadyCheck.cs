@@ -5,8 +5,8 @@ namespace Coordinator.Hosting;
 
 /// <summary>Checks that the cluster has a quorum and can serve this instance.</summary>
 /// <param name="outage">
-/// The outage signal of an in-process cluster, or <see langword="null"/> if the cluster is remote and only a response
-/// shows that it is available.
+/// The outage signal of an in-process cluster, or <see langword="null"/> for a remote cluster. The availability of a
+/// remote cluster is known only from its responses.
 /// </param>
 internal sealed class ReadyCheck(CoordinatorClient client, CoordinatorHealthOptions options, KnownOutage? outage) : IHealthCheck
 {

@@ -50,8 +50,8 @@ internal sealed class GroupFollower(CoordinatorJobs jobs, int group, TimeProvide
     {
         lock (_gate)
         {
-            // If the session is no longer BeingPut, the permission to run the job was revoked during the registration,
-            // and the job must stay unregistered.
+            // If state.Session no longer has the placeholder value BeingPut, the permission to run the job was revoked
+            // during the registration. The job must then stay unregistered.
             if (state.Session == BeingPut)
                 state.Session = session;
             // Session IDs increase, so a lower ID belongs to an older session.

@@ -31,8 +31,9 @@ internal sealed class JobEventLogger(ILogger log)
     }
 
     /// <summary>
-    /// Logs a lost run if this instance has the lowest name among the job's instances. The instance that executed the
-    /// run might have crashed, and every other instance sees the loss, so this rule avoids duplicate log entries.
+    /// Logs a lost run if this instance's name sorts first among the job's instances. The instance that executed the
+    /// run might have crashed, so another instance must log the loss. Every instance sees the loss, so choosing one by
+    /// name avoids duplicate log entries.
     /// </summary>
     private async Task ReportLossAsync(CoordinatorJobs jobs, JobState state, JobInfo now)
     {

@@ -15,8 +15,9 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobEventLogge
     private readonly ConcurrentDictionary<JobState, GroupFollower> _ofJobs = new();
 
     /// <summary>
-    /// Returns whether a job is registered and its state is being watched. It returns <see langword="false"/> if the
-    /// job must be registered again, either because its session has ended or to correct its state in the cluster.
+    /// Returns whether a job is registered and its state is being watched. Returns <see langword="false"/> if the job
+    /// must be registered again. That is necessary when the job's session has ended or the cluster's state for the job
+    /// must be corrected.
     /// </summary>
     public bool IsFollowing(JobState state) =>
         _ofJobs.TryGetValue(state, out GroupFollower? follower) && follower.IsFollowing(state) && !state.NeedsRegistration(time.GetUtcNow());

@@ -6,10 +6,10 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Waits for a job's next run and starts it unless another instance does. The loop does not poll between runs, because
-/// the cluster pushes changes to the job.
+/// Waits for a job's next run and starts the run unless another instance starts it first. The loop does not poll
+/// between runs, because the cluster sends a notification when the job changes.
 /// </summary>
-/// <param name="execute">Executes a granted run. Its task completes when the run has ended.</param>
+/// <param name="execute">Executes a granted run. The returned task completes when the run has ended.</param>
 internal sealed class JobLoop(
     JobState state, CoordinatorClient client, JobFollowers followers, Func<JobStart, Task> execute, TimeProvider time, ILogger log)
 {
@@ -30,9 +30,9 @@ internal sealed class JobLoop(
     private readonly TimeSpan _maxTimer = time == TimeProvider.System ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(30);
 
     /// <summary>
-    /// Each instance waits a random time before it tries to start a run, so that most instances see that the run has
-    /// already started and send no request. This value is multiplied by the number of instances to get the maximum
-    /// delay. The instance that last ran the job does not wait.
+    /// The maximum random start delay per instance. The total maximum is this value multiplied by the number of
+    /// instances. Each instance waits a random time before it tries to start a run. Most instances then see that the
+    /// run has already started and send no request. The instance that last ran the job does not wait.
     /// </summary>
     private static readonly TimeSpan TurnEach = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan MaxTurns = TimeSpan.FromMilliseconds(500);
@@ -131,8 +131,8 @@ internal sealed class JobLoop(
         }
         DateTimeOffset now = time.GetUtcNow();
         state.Started(step, run.FencingToken, now);
-        // Measure lateness only for a first attempt, because later attempts have not been waiting to start since the
-        // run's due time.
+        // Measure the start delay only for the first attempt. A later attempt was not waiting at the run's due time, so
+        // its delay would be misleading.
         _ = RunAsync(new JobStart(run, failures, step.Attempt == 1 ? now - due : TimeSpan.Zero, start.AgainIfLost));
     }
 
@@ -174,7 +174,8 @@ internal sealed class JobLoop(
         if (_hasLoggedOccupied)
             return;
         HoldingDescription? held = await client.Locks.DescribeAsync(state.Name, stopping);
-        // The lock is held by a run of this job that the cluster has only just reported, so there is nothing to log.
+        // The cluster has just reported that a run of this job holds the lock. That is normal, so there is nothing to
+        // log.
         if (state.Info?.Run is not null)
             return;
         _hasLoggedOccupied = true;

@@ -6,18 +6,19 @@ namespace Coordinator.Hosting;
 /// <summary>Determines the problem, if any, that the health check reports for a job.</summary>
 internal static class JobProblem
 {
-    /// <summary>Returns a description of the job's problem, or <see langword="null"/> if it is healthy.</summary>
+    /// <summary>Returns a description of the job's problem, or <see langword="null"/> if the job is healthy.</summary>
     /// <param name="within">
-    /// The time that a run has to succeed, or <see langword="null"/> to allow until the next run is due.
+    /// The time limit within which a run must succeed. If <see langword="null"/>, the run must succeed before the next
+    /// run is due.
     /// </param>
     /// <param name="since">
-    /// The time of the last success, or of the registration if no run has succeeded. Like <paramref name="now"/>, it
-    /// uses the leader's clock.
+    /// The time of the last success, or of the registration if no run has succeeded. Like <paramref name="now"/>, this
+    /// time is on the leader's clock.
     /// </param>
     public static string? Find(JobSchedule schedule, TimeSpan? within, JobInfo job, DateTimeOffset since, DateTimeOffset now)
     {
-        // Report a last run that failed and will not be retried. Skip it if the job was resumed after that failure,
-        // because the operator then already knows about it.
+        // Report a problem if the last run failed and will not be retried. Do not report it if the job was resumed
+        // after that failure, because the operator then already knows about the failure.
         if (job is { Run: null, Pending: null, Runs: [{ Outcome: not RunOutcome.Succeeded } last, ..] } && last.DueUnixMs >= job.DueAfterUnixMs)
         {
             return $"The run for {schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(last.DueUnixMs)):yyyy-MM-dd HH:mm:ss zzz} "

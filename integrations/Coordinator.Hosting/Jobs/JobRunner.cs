@@ -17,8 +17,8 @@ internal sealed class JobRunner(
     : BackgroundService, IHostedLifecycleService
 {
     /// <summary>
-    /// The maximum time that job runs get to end after they are canceled at shutdown. The same amount of the shutdown
-    /// timeout is then left for the host's other services.
+    /// The maximum time to wait for job runs to end after they are canceled at shutdown. An equal part of the shutdown
+    /// timeout is reserved for the host's other services.
     /// </summary>
     private static readonly TimeSpan MaxLastPart = TimeSpan.FromSeconds(5);
 
@@ -76,8 +76,8 @@ internal sealed class JobRunner(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using CancellationTokenRegistration atEnd = stoppingToken.UnsafeRegister(_ => Stop(), null);
-        // Also stop when the leader services start to stop. The host might stop them before this service, and they can
-        // take a long time.
+        // Also stop this runner when the leader services begin to shut down. The host might stop the leader services
+        // first, and their shutdown can take a long time.
         using CancellationTokenRegistration atLeadersEnd = leaders.Token.UnsafeRegister(_ => Stop(), null);
         JobFollowers followers = new(time, log, new JobEventLogger(log));
         try
@@ -105,7 +105,7 @@ internal sealed class JobRunner(
     }
 
     /// <summary>Waits for the runs in progress to end.</summary>
-    /// <param name="left">The part of the host's shutdown timeout to reserve if the runs take longer.</param>
+    /// <param name="left">The wait ends when only this much of the host's shutdown timeout remains.</param>
     private async Task AwaitRunsAsync(TimeSpan left, CancellationToken timeIsUp)
     {
         TimeSpan rest = shutdownTimeout - left - time.GetElapsedTime(_stoppingSince);

@@ -12,8 +12,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     private static readonly TimeSpan NewsTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The interval between attempts to correct the job's state in the cluster after an incorrect clock has set its
-    /// next run too far in the future.
+    /// The interval between attempts to correct a job's state in the cluster. A correction is needed when an incorrect
+    /// clock has scheduled the next run too far in the future.
     /// </summary>
     private static readonly TimeSpan CorrectionPause = TimeSpan.FromMinutes(1);
 
@@ -74,9 +74,10 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Returns whether the job must be registered again, which is needed in two cases. If the cluster has a different
-    /// schedule that no instance uses anymore, registering restores this instance's schedule. If an incorrect clock has
-    /// blocked the job until a future time, registering resets the job to the current time of the cluster's leader.
+    /// Returns whether the job must be registered again. There are two cases. First, the cluster has a different
+    /// schedule that no instance uses anymore. Registering then restores this instance's schedule. Second, an incorrect
+    /// clock has blocked the job until a future time. Registering then resets that time to the current time on the
+    /// cluster's leader.
     /// </summary>
     public bool NeedsRegistration(DateTimeOffset own)
     {
@@ -120,8 +121,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
             (_info, _reportedAt, _notBefore, _isPut) = (info, own, default, false);
             if (info.Run is { StartedUnixMs: > 0 } run)
                 _clock.Seen(TimeOf(run.StartedUnixMs), own);
-            // The cluster's log time stops during an outage, so later updates understate how long ago a run succeeded.
-            // The first estimate of that time is therefore kept.
+            // Keep the first estimate of when the last run succeeded. The cluster's log time stops during an outage, so
+            // later updates would make the success appear more recent.
             DateTimeOffset now = _clock.Of(own);
             // Limit the end time of the last run to the current time, in case the clock that recorded it was ahead.
             if (info.Runs is [var last, ..] && last.Token != _lastEnd?.Token)
@@ -179,8 +180,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Returns whether this process executed the run with the specified fencing token, in which case it logs the run's
-    /// outcome itself.
+    /// Returns whether this process executed the run with the specified fencing token. If so, this process logs the
+    /// run's outcome directly.
     /// </summary>
     public bool HasRun(long token)
     {
@@ -189,8 +190,8 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Records that the run with the specified fencing token ended while, as far as this process knows, its lock was
-    /// still held.
+    /// Records that the run with the specified fencing token has ended, and that this process had not detected a loss
+    /// of the run's lock.
     /// </summary>
     public void HasEnded(long token)
     {
@@ -227,9 +228,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Schedules another attempt to start the run after <paramref name="pause"/>. It is called when a client that is
-    /// not running the job holds the job's lock, because the cluster sends no notification when that client releases
-    /// it.
+    /// Schedules another attempt to start the run after <paramref name="pause"/>. This method is called when another
+    /// client holds the job's lock without running the job. The cluster sends no notification when such a client
+    /// releases the lock.
     /// </summary>
     public void Occupied(DateTimeOffset own, TimeSpan pause)
     {
@@ -270,16 +271,16 @@ internal sealed class JobState(string name, ScheduledJobOptions options)
     }
 
     /// <summary>
-    /// Returns whether the cluster allows only runs that are due after a time far in the future, which indicates that
-    /// an incorrect clock set that time.
+    /// Returns whether the cluster blocks the job's runs until a time far in the future. Such a time indicates that it
+    /// was set by an incorrect clock.
     /// </summary>
     private bool IsAhead(JobInfo info, DateTimeOffset own) =>
         info.Schedule == Schedule.Text && TimeOf(info.DueAfterUnixMs) - _clock.Of(own) > ClocksApart;
 
     private JobView View(JobInfo info, DateTimeOffset own)
     {
-        // Ignore the due time of the last run that this instance started if it is far in the future. This instance's
-        // clock might have been ahead and been corrected since.
+        // _startedUpTo is the due time of the last run that this instance started. Ignore that time if it is far in the
+        // future, because this instance's clock might have been ahead and then corrected.
         DateTimeOffset startedUpTo = _startedUpTo - _clock.Of(own) > ClocksApart ? DateTimeOffset.MinValue : _startedUpTo;
         DateTimeOffset reportedAt = _clock.Of(_reportedAt);
         DateTimeOffset dueAfter = TimeOf(info.DueAfterUnixMs);

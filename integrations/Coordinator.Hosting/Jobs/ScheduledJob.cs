@@ -2,11 +2,12 @@ using Coordinator.Client;
 
 namespace Coordinator.Hosting;
 
-/// <summary>The base class for work that runs on a schedule. One instance of the application starts each run.</summary>
+/// <summary>
+/// The base class for work that runs on a schedule. Each run is started by only one instance of the application.
+/// </summary>
 /// <remarks>
-/// Register the job with
-/// <c>AddScheduledJob</c>.
-/// Each run creates a new object in its own service scope, so you can inject scoped services.
+/// Register the job with <c>AddScheduledJob</c>. Each run creates a new job object in its own service scope, so you can
+/// inject scoped services.
 /// </remarks>
 public abstract class ScheduledJob
 {

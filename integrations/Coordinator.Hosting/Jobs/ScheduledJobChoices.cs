@@ -9,8 +9,8 @@ public enum MissedRuns
     RunOnce,
 
     /// <summary>
-    /// Starts every missed run, oldest first, including runs that were due while another run was in progress. All
-    /// occurrences from before the schedule was registered count as one run.
+    /// Starts every missed run, oldest first, including runs that were due while another run was in progress. Due times
+    /// that precede the registration of the schedule are combined into a single run.
     /// </summary>
     RunAll,
 
@@ -29,7 +29,7 @@ public enum Overlap
     /// <summary>Starts the next run when the current run ends.</summary>
     Wait,
 
-    /// <summary>Cancels the current run and starts the next run when it has ended.</summary>
+    /// <summary>Cancels the current run, and starts the next run after the current run has ended.</summary>
     Stop,
 }
 
@@ -52,8 +52,8 @@ public enum LostRun
 public enum StoppedInstance
 {
     /// <summary>
-    /// Lets the run finish. If it takes too long, it is canceled 10 seconds before the host's <c>ShutdownTimeout</c>
-    /// elapses, so that other services also have time to stop.
+    /// Lets the run finish. If the run takes too long, it is canceled 10 seconds before the host's
+    /// <c>ShutdownTimeout</c> elapses, so that other services also have time to stop.
     /// </summary>
     Finish,
 

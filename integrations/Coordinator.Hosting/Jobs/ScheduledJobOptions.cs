@@ -51,7 +51,9 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     /// Gets or sets the maximum number of times that a lost run is restarted with <see cref="LostRun.StartAgain"/>.
     /// </summary>
     /// <value>From 1 to 10. The default is 3.</value>
-    /// <remarks>The run is then abandoned, because it might be the cause of the crashes.</remarks>
+    /// <remarks>
+    /// After this many restarts, the run is abandoned, because the run itself might be causing the crashes.
+    /// </remarks>
     public int Restarts { get; set; } = 3;
 
     /// <summary>
@@ -75,8 +77,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Gets or sets how soon after its due time a run must succeed, including retries. If it takes longer, the jobs
-    /// health check reports a failure.
+    /// Gets or sets the time within which a run must succeed, measured from the run's due time and including retries.
+    /// If the run has not succeeded by then, the health check for jobs reports a failure.
     /// </summary>
     /// <value>
     /// A positive time of at most 366 days. The default is <see langword="null"/>, which requires a run to succeed

@@ -12,16 +12,17 @@ public abstract class LeaderBackgroundService
 {
     /// <summary>Runs the service while this instance is the leader.</summary>
     /// <remarks>
-    /// If the method throws, the instance resigns and campaigns again after a delay. If it returns without being
-    /// canceled, the instance does not campaign again until the process restarts.
+    /// If the method throws, the instance resigns and rejoins the election after a delay. If the method returns without
+    /// being canceled, the instance does not rejoin the election until the process restarts.
     /// </remarks>
     /// <param name="leadership">
     /// The handle of the leadership. Pass its <see cref="HoldingHandle.FencingToken"/> with each write, so that the
     /// store can reject late writes from a former leader that was paused.
     /// </param>
     /// <param name="stoppingToken">
-    /// A token that is canceled when the leadership is lost (before another instance can lead), when the host stops,
-    /// when a release is requested, or after a handover.
+    /// A token that is canceled when the host stops, when the leader is requested to resign, or when the leadership is
+    /// handed over or lost. If the leadership is lost, the token is canceled before another instance can become the
+    /// leader.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     protected abstract Task ExecuteAsync(HoldingHandle leadership, CancellationToken stoppingToken);

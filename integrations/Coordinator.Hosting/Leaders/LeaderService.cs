@@ -5,18 +5,18 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Hosting;
 
-/// <summary>Reports the leadership of a leader service to the rest of the application.</summary>
+/// <summary>Lets the rest of the application find out which instance currently runs a leader service.</summary>
 /// <remarks>
-/// Resolve this type from dependency injection. If one service type is registered under several names, the unkeyed
-/// service represents the first name, and each name is also available as a service key. The members are virtual, so
-/// that tests can substitute a mock.
+/// Resolve this type from dependency injection. If one service type is registered under several names, use the name as
+/// the service key. Without a key, you get the service for the first registered name. The members are virtual, so that
+/// tests can substitute a mock.
 /// </remarks>
 /// <typeparam name="TService">The type of the leader service.</typeparam>
 public class LeaderService<TService>
     where TService : LeaderBackgroundService
 {
-    // With several leaders, the leaders are the holders of a semaphore. The cluster does not push changes to those
-    // holders, so they are polled at this interval.
+    // If a service allows several leaders, each leader holds a semaphore permit. The cluster does not send
+    // notifications when the holders of a semaphore change, so the holders are polled at this interval.
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(2);
 
     private readonly LeaderState _state;
@@ -87,8 +87,8 @@ public class LeaderService<TService>
     private static bool IsPassing(ErrorCode code) => code == ErrorCode.Unauthenticated || ErrorRules.IsTransient(code);
 
     /// <summary>
-    /// Reads the current leaders of a service that allows several, which are the holders of its semaphore. Returns
-    /// <see langword="null"/> after a timeout or a transient rejection.
+    /// Reads the current leaders of a service that allows several leaders. The leaders are the holders of the service's
+    /// semaphore. Returns <see langword="null"/> after a timeout or a transient rejection.
     /// </summary>
     private async Task<IReadOnlyList<Leader>?> HoldersNowAsync(CancellationToken cancellationToken)
     {

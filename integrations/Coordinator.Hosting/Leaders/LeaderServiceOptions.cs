@@ -12,8 +12,8 @@ public sealed class LeaderServiceOptions : IGuardedWorkOptions
     /// </summary>
     /// <value>From 1 to 1,000,000. The default is 1.</value>
     /// <remarks>
-    /// A single leader is elected, whereas several leaders hold permits of a semaphore. With several leaders, fencing
-    /// rejects a former leader's writes only after all leaders that started before it have also stopped leading.
+    /// If the value is 1, the leader is chosen by an election. Otherwise, each leader holds a permit of a semaphore. In
+    /// that case, fencing rejects a former leader's writes only after all earlier leaders have also stopped leading.
     /// </remarks>
     public int Leaders { get; set; } = 1;
 

@@ -18,8 +18,8 @@ internal sealed class LeaderServiceRunner<TService>(
     where TService : LeaderBackgroundService
 {
     /// <summary>
-    /// If a service has several leaders, a standby instance restarts its wait for a semaphore permit after this time.
-    /// Otherwise, a wait of 15 minutes would trigger an operator alert.
+    /// The time after which a standby instance restarts its wait for a semaphore permit. This applies to services with
+    /// several leaders. Without the restart, the wait would trigger an operator alert after 15 minutes.
     /// </summary>
     private static readonly TimeSpan PermitWait = TimeSpan.FromMinutes(10);
 
@@ -34,8 +34,8 @@ internal sealed class LeaderServiceRunner<TService>(
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Stops the service before any other hosted service, so that another instance can lead while this one is still
-    /// shutting down.
+    /// Stops the leader service before any other hosted service, so that another instance can become the leader while
+    /// this instance is still shutting down.
     /// </summary>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
@@ -100,7 +100,8 @@ internal sealed class LeaderServiceRunner<TService>(
         {
             try
             {
-                // A standby instance continues its other work, so its wait cannot be part of a deadlock.
+                // Disable deadlock detection. A standby instance continues its other work while it waits for the
+                // leadership, so the wait cannot be part of a deadlock.
                 AcquireOptions standby = new() { RefusesDeadlock = false };
                 if (_options.Leaders == 1)
                     return await client.Elections.CampaignAsync(state.Name, _options.Value, standby, stopping);
@@ -127,12 +128,12 @@ internal sealed class LeaderServiceRunner<TService>(
             stopping, leadership.IsolatedLostToken, leadership.ReleaseRequested);
         using CancellationTokenSource term = CancellationTokenSource.CreateLinkedTokenSource(over.Token);
         await using ITimer overdue = time.CreateTimer(_ => BecomeOverdue(leadership), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        // Callbacks run in reverse order of registration, so this one runs before the service's callbacks, which can
-        // block.
+        // Cancellation callbacks run in reverse order of registration. This callback therefore runs before the
+        // service's own callbacks, which can block.
         using CancellationTokenRegistration ended =
             over.Token.UnsafeRegister(_ => overdue.Change(_options.StopTimeout, Timeout.InfiniteTimeSpan), null);
-        // The host disposes the client after its shutdown timeout even if the service is still running. The leadership
-        // must not be resigned in that case, so let it expire instead.
+        // After the shutdown timeout, the host disposes the client even if the service is still running. Disposing the
+        // client must not release the leadership while the service runs, so let the leadership expire instead.
         leadership.OutlastClient();
         LeaderLog.Leads(log, state.Name, leadership.FencingToken);
         state.Leadership = leadership;
@@ -175,8 +176,8 @@ internal sealed class LeaderServiceRunner<TService>(
         LeaderLog.LeadsNoLonger(log, state.Name, ReasonOf(leadership, stopping));
         return (false, null);
 
-        // Check the leadership's tokens as well. The service can notice a loss, a release request or its own handover
-        // and end just before its own cancellation token is canceled.
+        // Check the leadership's tokens as well as the service's token. The service can end just before its own token
+        // is canceled, because it noticed a lost leadership, a release request or its own handover.
         bool IsOver() => term.IsCancellationRequested || leadership.ReleaseRequested.IsCancellationRequested
             || leadership.LostToken.IsCancellationRequested;
     }

@@ -21,9 +21,7 @@ internal sealed class LeaderState(string name, LeaderServiceOptions options)
         set => _leadership = value;
     }
 
-    /// <summary>
-    /// Whether the service is still running although its stop timeout has elapsed since it was canceled.
-    /// </summary>
+    /// <summary>Whether the service was canceled but has not stopped within its stop timeout.</summary>
     public bool IsOverdue => _overdue is { } overdue && overdue == _leadership;
 
     /// <summary>Records that the service did not end within its stop timeout.</summary>

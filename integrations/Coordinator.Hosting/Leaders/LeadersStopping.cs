@@ -1,9 +1,9 @@
 namespace Coordinator.Hosting;
 
 /// <summary>
-/// Notifies all leader services at once that the host is stopping. This is needed because a host that is stopped
-/// through <c>StopAsync</c> stops its services one at a time, and notifies the application only after all of them have
-/// ended.
+/// Notifies all leader services at once that the host is stopping. The host's own notification comes too late. When
+/// <c>StopAsync</c> is called, the host stops its services one at a time and notifies the application only after all
+/// services have ended.
 /// </summary>
 internal sealed class LeadersStopping : IDisposable
 {

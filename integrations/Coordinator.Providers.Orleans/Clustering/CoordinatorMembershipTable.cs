@@ -8,9 +8,9 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Clustering;
 
 /// <summary>
-/// The Orleans membership table, with one row for each silo and one for the table version. Each change updates a row
-/// and the version in one transaction, on the condition that both are unchanged since they were read. ETags are the
-/// revisions of the rows.
+/// The Orleans membership table, with one row for each silo and one row for the table version. Each change updates a
+/// silo's row and the table version in one transaction. The transaction succeeds only if neither has changed since it
+/// was read. The ETag of a row is the row's revision.
 /// </summary>
 /// <remarks>
 /// A write with an unknown outcome throws instead of returning <see langword="false"/>. Orleans then reads the table
@@ -22,8 +22,9 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     private readonly MemberKeys _keys = new(application.Members);
 
     /// <summary>
-    /// Does nothing, because an empty table needs no rows. Contacting the cluster here would stop the silo if the
-    /// cluster is not reachable yet, whereas Orleans retries the table read that follows.
+    /// Does nothing, because an empty table needs no rows. This method deliberately does not contact the cluster. A
+    /// failure here would stop the silo if the cluster is not reachable yet. In contrast, Orleans retries the table
+    /// read that follows.
     /// </summary>
     public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -88,7 +89,7 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
         .ExecuteAsync(cancellationToken);
 
     /// <summary>
-    /// Removes old entries of dead silos only, because a joining or stopping silo might just be slow.
+    /// Removes old membership entries, but only for dead silos. A silo that is joining or stopping might just be slow.
     /// </summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
     {
@@ -125,7 +126,8 @@ internal sealed class CoordinatorMembershipTable(CoordinatorClient client, Appli
     internal static MemberRow RowOf(ConfigEntry entry) => JsonSerializer.Deserialize(entry.Value.Span, StoredJson.Default.MemberRow)!;
 
     /// <summary>
-    /// Returns the latest of the silo's start time, its last heartbeat and the last vote that it is dead.
+    /// Returns the time of the silo's most recent event. The events are the silo's start, its last heartbeat and the
+    /// last vote to declare it dead.
     /// </summary>
     private static DateTime LastChange(MembershipEntry entry) =>
         (entry.SuspectTimes ?? []).Select(vote => vote.Item2).Append(entry.StartTime).Append(entry.IAmAliveTime).Max();

@@ -5,7 +5,7 @@ using Orleans.Runtime;
 namespace Coordinator.Providers.Orleans.Clustering;
 
 /// <summary>
-/// The stored membership entry of a silo. Heartbeats after the row was written are stored under a separate key.
+/// The stored membership entry of a silo. Later heartbeats do not update this row and are stored under a separate key.
 /// </summary>
 internal sealed record MemberRow
 {

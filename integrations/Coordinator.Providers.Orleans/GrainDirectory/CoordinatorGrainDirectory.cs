@@ -12,8 +12,8 @@ namespace Coordinator.Providers.Orleans.GrainDirectory;
 
 /// <summary>
 /// An Orleans grain directory that is stored in Coordinator. Each registration has two keys that are written and
-/// deleted together, one indexed by grain and one by silo. The key that is indexed by silo is used to find the
-/// registrations of a dead silo. It also lets a single transaction check verify that a registration is unchanged.
+/// deleted together. One key is indexed by grain, and the other by silo. The silo key is used to find the registrations
+/// of a dead silo. It also lets a transaction verify with a single condition that a registration is unchanged.
 /// </summary>
 internal sealed partial class CoordinatorGrainDirectory(
     CoordinatorClient client, string directory, IClusterMembershipService membership, ILogger<CoordinatorGrainDirectory> log)
@@ -161,7 +161,8 @@ internal sealed partial class CoordinatorGrainDirectory(
                 .SnapshotAsync(siloKeys, new() { KeysOnly = true }, cancellationToken).ConfigureAwait(false);
             foreach (ConfigEntry[] some in left.Entries.Chunk(GrainsPerTransaction))
             {
-                // If a grain was registered elsewhere in the meantime, its whole chunk is retried in the next round.
+                // If any grain in this chunk was registered on another silo in the meantime, the transaction fails
+                // and the next iteration retries the chunk.
                 TransactionResult result = await _configuration.Transaction()
                     .If([.. some.Select(entry => Check.ModifyRevision(entry.Key).Is(entry.ModifyRevision))])
                     .Then([.. some.SelectMany(entry => new[]

@@ -27,8 +27,9 @@ internal static class SharedClient
             .PostConfigure<IOptionsMonitor<CoordinatorProviderOptions>>(
                 (client, providers) => RequireSame(providers.Get(provider).Client, client, provider))
             .PostConfigure<ILoggerFactory>((client, loggers) => client.LoggerFactory ??= loggers);
-        // If this silo also hosts Coordinator, remove the client that was registered for it. That client depends on the
-        // silo, and the circular dependency would prevent ProviderValidator from reporting this invalid setup.
+        // If this silo also hosts the Coordinator cluster, remove the client that was registered for that cluster.
+        // This setup is invalid. That client and the silo would depend on each other, and the circular dependency would
+        // prevent `ProviderValidator` from reporting the problem.
         if (services.Any(service => service.ServiceType == typeof(SiloClientMarker)))
             services.RemoveAll<SiloClientMarker>().RemoveAll<CoordinatorClient>();
         services.TryAddSingleton(built =>

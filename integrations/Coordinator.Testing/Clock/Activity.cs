@@ -1,33 +1,33 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts the work that is running for one test, so that simulated time advances only when that work is idle. It counts
-/// busy client threads, and threads that run the test's code or code that the test started. Threads of the second kind
-/// are identified by their execution context, which .NET flows through awaits, tasks and callbacks. This class is
-/// thread-safe.
+/// Tracks the running work of one test, so that simulated time advances only when the test is idle. Two kinds of
+/// threads are counted. The first kind is the busy threads of Coordinator clients. The second kind runs the test's code
+/// or code that the test started. Such a thread is identified by its execution context, which .NET flows through
+/// awaits, tasks and callbacks. This class is thread-safe.
 /// </summary>
 internal sealed class Activity
 {
     /// <summary>
-    /// The maximum real time to wait for running work that starts no other work. After this time, simulated time
-    /// advances without waiting for that work.
+    /// The maximum real time to wait for running work to finish, measured from the last time that any work started or
+    /// ended. After this time, simulated time advances even though the work is still running.
     /// </summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// The number of checks in which a thread must be found sleeping, while no other thread is busy, to be considered
-    /// blocked. A blocked thread might be waiting for simulated time. A lower number could mistake a contended lock or
-    /// a thread start on a busy machine for blocking.
+    /// The number of checks after which a sleeping thread is considered blocked. A check counts only if no other thread
+    /// is busy. A blocked thread might be waiting for simulated time to advance. With a lower number, a thread that is
+    /// only starting or waiting for a contended lock could be considered blocked on a busy machine.
     /// </summary>
     private const int MaxSleepingLooks = 10;
 
     private static readonly AsyncLocal<Activity?> Current = new(FlowChanged);
 
     /// <summary>
-    /// The <see cref="Activity"/> of the test for which this thread is waiting for simulated time to advance. The
-    /// thread does not count as running work until it leaves that test's execution context.
+    /// The <see cref="Activity"/> that does not count this thread as running work, because the thread is waiting for
+    /// simulated time to advance. The exemption lasts until the thread leaves the test's execution context.
     /// </summary>
     [ThreadStatic]
     private static Activity? _excused;

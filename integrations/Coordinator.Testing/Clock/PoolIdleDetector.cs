@@ -1,9 +1,9 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Detects that the thread pool has no running or queued work by reading its counters. This avoids queuing a probe work
-/// item, which is slow on a busy machine. Threads that are permanently occupied by other code, such as the test runner,
-/// are not counted.
+/// Reads the thread pool's counters to detect that the pool has no running or queued work. The alternative is to queue
+/// a probe work item, which is slow on a busy machine. Threads that are permanently occupied by other code, such as the
+/// test runner, are not counted.
 /// </summary>
 internal sealed class PoolIdleDetector
 {

@@ -4,15 +4,13 @@ using System.Runtime.CompilerServices;
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Counts the work items that one test has queued for other threads but that are not yet running in the test's
-/// execution context. A pool thread that has dequeued a work item can wait a long time for a CPU, and simulated time
-/// would otherwise advance before that work item runs. This class is thread-safe.
+/// Counts the work items that one test has queued for other threads, until they start running in the test's execution
+/// context. A pool thread can wait a long time for a CPU after it has dequeued a work item. Without this count,
+/// simulated time would advance before that work item runs. This class is thread-safe.
 /// </summary>
 internal sealed class QueuedWork
 {
-    /// <summary>
-    /// The factor by which the timeout for waiting for a queued work item shrinks each time it expires.
-    /// </summary>
+    /// <summary>The divisor that is applied to a work item timeout each time that the timeout expires.</summary>
     private const int TimeoutDivisor = 4;
 
     /// <summary>
@@ -78,8 +76,8 @@ internal sealed class QueuedWork
     }
 
     /// <summary>
-    /// Stops counting the work item that the calling thread has dequeued, either because the test's
-    /// <see cref="Activity"/> now counts the thread or because the work item has ended.
+    /// Stops counting the calling thread's current work item as pending. Call this method when the work item has ended,
+    /// or when the test's <see cref="Activity"/> starts to count the thread instead.
     /// </summary>
     public static void Arrived()
     {
@@ -88,13 +86,14 @@ internal sealed class QueuedWork
     }
 
     /// <summary>
-    /// Stops attributing the work that the calling thread queues to a test, which reverses <see cref="BorrowThread"/>.
+    /// Reverses <see cref="BorrowThread"/>. Work that the calling thread queues afterward no longer counts as a test's
+    /// work.
     /// </summary>
     public static void ReturnThread() => _borrower = null;
 
     /// <summary>
-    /// Attributes the work that the calling thread queues to this test, although the thread is shared by the whole
-    /// process.
+    /// Counts any work that the calling thread queues from now on as this test's work, even though the thread is shared
+    /// by the whole process.
     /// </summary>
     public void BorrowThread() => _borrower = this;
 
@@ -117,9 +116,9 @@ internal sealed class QueuedWork
 
     /// <summary>
     /// Blocks until none of the test's queued work items is pending. The wait has timeouts because two kinds of work
-    /// items are never reported as finished. A task that its waiter runs inline is never dequeued, and the end of a
-    /// work item with an execution context from outside the test is not detected. The timeout for each kind shrinks
-    /// whenever it expires.
+    /// items are never reported as finished. The first kind is a task that a waiting thread runs inline, so that the
+    /// task is never dequeued. The second kind is a work item whose execution context comes from outside the test. The
+    /// timeout for each kind shrinks whenever it expires.
     /// </summary>
     public void WaitUntilIdle()
     {

@@ -1,8 +1,9 @@
 namespace Coordinator.Testing.Clock;
 
 /// <summary>
-/// Advances simulated time from one timer to the next. Invariant: time advances only when all work that the previous
-/// timer triggered is idle. The driver uses a dedicated thread, because that work might need all other threads.
+/// Advances simulated time from one timer to the next. Invariant: time advances only after all work that was triggered
+/// by the previous timer has become idle. The driver runs on a dedicated thread, because the triggered work might
+/// occupy all other threads.
 /// </summary>
 internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
 {
@@ -72,8 +73,8 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     public Task AdvanceAsync(TimeSpan by) => RunAsync(settle => Advance(by, settle));
 
     /// <summary>
-    /// Advances time like <see cref="AdvanceAsync"/>, except that the gaps between the application's timers pass only
-    /// for application code and not for the cluster.
+    /// Advances time like <see cref="AdvanceAsync"/>, but skips the gaps between the application's timers. Application
+    /// code observes the skipped time, and the cluster does not.
     /// </summary>
     public Task SkipAsync(TimeSpan by) => RunAsync(settle => Skip(by, settle));
 
@@ -192,9 +193,9 @@ internal sealed class TimeDriver(TestTime time, Activity activity) : IDisposable
     }
 
     /// <summary>
-    /// Queues a probe to the thread pool and waits for it, so that all work that was queued earlier has started. On a
-    /// busy machine, another pool thread might have dequeued a work item and still be waiting for a CPU, so both the
-    /// caller and the probe yield.
+    /// Queues a probe work item to the thread pool and waits for it, so that all earlier work items have started. The
+    /// caller and the probe also call <c>Thread.Yield</c>. On a busy machine, another pool thread might have dequeued a
+    /// work item and still be waiting for a CPU.
     /// </summary>
     private static void PassThroughPool()
     {

@@ -119,15 +119,15 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         command.Caller = "";
         if ((CommandRules.CheckFromClient(command) ?? GroupRules.Route(command, toGroup, 1).Refusal) is { } rejection)
         {
-            Response(id, command, CommandRequest.Rejected(rejection.Code, rejection.Message));
+            Respond(id, command, CommandRequest.Rejected(rejection.Code, rejection.Message));
             return;
         }
-        CommandRequest request = new(group, silo, command, response => Response(id, command, response));
+        CommandRequest request = new(group, silo, command, response => Respond(id, command, response));
         _abandon[id] = request.Abandon;
         request.Begin();
     }
 
-    private void Response(long id, Command command, CommandAnswer response)
+    private void Respond(long id, Command command, CommandAnswer response)
     {
         _abandon.Remove(id);
         if (command.OperationCase is not (Command.OperationOneofCase.CreateSession or Command.OperationOneofCase.EndSession) && group.TakeLoss())
@@ -141,18 +141,18 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
         query.Identity = new Identity();
         if ((QueryRules.Check(query) ?? GroupRules.Route(query, toGroup, 1).Refusal) is { } rejection)
         {
-            Response(Reject(rejection.Code, rejection.Message));
+            Respond(Reject(rejection.Code, rejection.Message));
             return;
         }
         // A serializable read is served by the silo that the client is connected to.
         if (query.Serializable)
-            silo.Post(machine => machine.Submit(new QueryCall(query, Response)));
+            silo.Post(machine => machine.Submit(new QueryCall(query, Respond)));
         else
-            Route((machine, done) => machine.Submit(new QueryCall(query, done)), response => response.Error, Reject, id, Response);
+            Route((machine, done) => machine.Submit(new QueryCall(query, done)), response => response.Error, Reject, id, Respond);
 
         static QueryAnswer Reject(ErrorCode code, string message) => new() { Error = code, Message = message };
 
-        void Response(QueryAnswer response) => Send(new ServerFrame { CorrelationId = id, Query = response });
+        void Respond(QueryAnswer response) => Send(new ServerFrame { CorrelationId = id, Query = response });
     }
 
     private void KeepAlive(long id, long sessionId) => Route(
@@ -186,12 +186,12 @@ internal sealed class ClientConnection(TestGroup group, TestSilo silo, MemorySoc
 
     private void Route<TResponse>(
         Action<Replica.ReplicaMachine, Action<TResponse>> submit, Func<TResponse, ErrorCode> errorOf, Func<ErrorCode, string, TResponse> reject,
-        long id, Action<TResponse> responded)
+        long id, Action<TResponse> onResponse)
     {
         RoutedRequest<TResponse> request = new(group, silo, submit, errorOf, reject, isSafeToRepeat: true, response =>
         {
             _abandon.Remove(id);
-            responded(response);
+            onResponse(response);
         });
         _abandon[id] = request.Abandon;
         request.Begin();

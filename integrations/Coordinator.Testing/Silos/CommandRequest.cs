@@ -13,13 +13,13 @@ internal sealed class CommandRequest
     private readonly TestGroup _group;
     private readonly TestSilo _silo;
     private readonly Command _command;
-    private readonly Action<CommandAnswer> _responded;
+    private readonly Action<CommandAnswer> _onResponse;
     private readonly RoutedRequest<CommandAnswer> _request;
     private bool _isOver;
 
-    public CommandRequest(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> responded)
+    public CommandRequest(TestGroup group, TestSilo silo, Command command, Action<CommandAnswer> onResponse)
     {
-        (_group, _silo, _command, _responded) = (group, silo, command, responded);
+        (_group, _silo, _command, _onResponse) = (group, silo, command, onResponse);
         _request = Route(command, End);
     }
 
@@ -39,9 +39,9 @@ internal sealed class CommandRequest
         _request.Abandon();
     }
 
-    private RoutedRequest<CommandAnswer> Route(Command command, Action<CommandAnswer> responded) => new(
+    private RoutedRequest<CommandAnswer> Route(Command command, Action<CommandAnswer> onResponse) => new(
         _group, _silo, (machine, done) => machine.Submit(new CommandCall(command, done)), response => response.Result.Error,
-        Rejected, isSafeToRepeat: false, responded);
+        Rejected, isSafeToRepeat: false, onResponse);
 
     private void EndWait()
     {
@@ -83,6 +83,6 @@ internal sealed class CommandRequest
         if (_isOver)
             return;
         Abandon();
-        _responded(response);
+        _onResponse(response);
     }
 }

@@ -10,30 +10,30 @@ namespace Coordinator.Testing.Silos;
 /// </summary>
 internal static class GroupAdministrator
 {
-    public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> responded)
+    public static void Ask(TestGroup group, TestSilo silo, ClusterRequest request, Action<ClusterAnswer> onResponse)
     {
         if ((ClusterRules.Check(request) ?? GroupRules.Check(request.Group, 1)) is { } rejection)
         {
-            responded(new ClusterAnswer { Error = rejection.Code, Message = rejection.Message });
+            onResponse(new ClusterAnswer { Error = rejection.Code, Message = rejection.Message });
             return;
         }
         switch (request.RequestCase)
         {
             case ClusterRequest.RequestOneofCase.Describe:
-                responded(Describe(group, silo));
+                onResponse(Describe(group, silo));
                 break;
             case ClusterRequest.RequestOneofCase.TransferLeadership:
-                TransferLeader(group, silo, request.TransferLeadership.ToPeerId, responded);
+                TransferLeader(group, silo, request.TransferLeadership.ToPeerId, onResponse);
                 break;
             case ClusterRequest.RequestOneofCase.ConfirmUpgrade:
-                Confirm(group, silo, request.ConfirmUpgrade.Level, responded);
+                Confirm(group, silo, request.ConfirmUpgrade.Level, onResponse);
                 break;
             case ClusterRequest.RequestOneofCase.ReportInstance:
             case ClusterRequest.RequestOneofCase.FindInstances:
-                responded(AskAboutInstances(group, silo, request));
+                onResponse(AskAboutInstances(group, silo, request));
                 break;
             default:
-                responded(new ClusterAnswer
+                onResponse(new ClusterAnswer
                 {
                     Error = ErrorCode.PeerChangeRefused,
                     Message = "The peers of a test cluster cannot be changed.",
@@ -50,29 +50,29 @@ internal static class GroupAdministrator
         InstanceReports reports = request.ReportInstance is { } report
             ? group.Instances.Take(report, term, nowMs)
             : group.Instances.Find(request.FindInstances, term, nowMs);
-        // Real silos act on reports of application instances that failed with a rollout. A test cluster leaves that to
-        // the test, so discard those reports.
+        // Discard the reports of application instances for which a settings rollout failed. A real silo acts on
+        // these reports, but in a test cluster the test must handle the failure itself.
         reports.Failed.Clear();
         return new ClusterAnswer { Instances = reports };
     }
 
-    private static void TransferLeader(TestGroup group, TestSilo silo, long to, Action<ClusterAnswer> responded)
+    private static void TransferLeader(TestGroup group, TestSilo silo, long to, Action<ClusterAnswer> onResponse)
     {
         TestSilo? leader = group.LeaderFor(silo);
         TestSilo? next = group.Silos.FirstOrDefault(other => to == 0 ? other != leader && leader?.Reaches(other) == true : other.Number == to);
         if (leader is null || next is null || !leader.Reaches(next))
         {
             ErrorCode code = leader is null ? ErrorCode.NoQuorum : ErrorCode.PeerNotFound;
-            responded(new ClusterAnswer { Error = code, Message = ErrorText.Of(code) });
+            onResponse(new ClusterAnswer { Error = code, Message = ErrorText.Of(code) });
             return;
         }
         leader.Post(machine => machine.TransferLeadership(next.Peer));
-        group.Afterwards(() => responded(Describe(group, silo)));
+        group.Afterwards(() => onResponse(Describe(group, silo)));
     }
 
-    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> responded) => new CommandRequest(
+    private static void Confirm(TestGroup group, TestSilo silo, int level, Action<ClusterAnswer> onResponse) => new CommandRequest(
         group, silo, new Command { Identity = new Identity { Operator = true }, RaiseFeatureLevel = new RaiseFeatureLevel { Level = level } },
-        response => responded(response.Result.Error == ErrorCode.Ok
+        response => onResponse(response.Result.Error == ErrorCode.Ok
             ? Describe(group, silo)
             : new ClusterAnswer { Error = response.Result.Error, Message = response.Message })).Begin();
 

@@ -6,7 +6,7 @@ namespace Coordinator.Testing.Silos;
 internal interface IRoutedRequest
 {
     /// <summary>
-    /// Notifies the request that a silo has crashed or been partitioned, so that the leader that it was sent to might
+    /// Notifies the request that a silo has crashed or been partitioned. The leader that received the request might now
     /// be unreachable.
     /// </summary>
     void LeaderLost();
@@ -21,7 +21,7 @@ internal interface IRoutedRequest
 /// <param name="isSafeToRepeat">Whether the request can be repeated without side effects.</param>
 internal sealed class RoutedRequest<TResponse>(
     TestGroup group, TestSilo silo, Action<ReplicaMachine, Action<TResponse>> submit, Func<TResponse, ErrorCode> errorOf,
-    Func<ErrorCode, string, TResponse> reject, bool isSafeToRepeat, Action<TResponse> responded) : IRoutedRequest
+    Func<ErrorCode, string, TResponse> reject, bool isSafeToRepeat, Action<TResponse> onResponse) : IRoutedRequest
 {
     private const long LeaderTimeoutUs = 5_000_000;
     private const long RetryUs = 50_000;
@@ -100,6 +100,6 @@ internal sealed class RoutedRequest<TResponse>(
         if (_isOver)
             return;
         Abandon();
-        responded(response);
+        onResponse(response);
     }
 }

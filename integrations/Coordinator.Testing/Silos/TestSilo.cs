@@ -87,13 +87,13 @@ internal sealed class TestSilo(TestGroup group, int number, MemoryRow row)
             group.Send(this, envelope);
         Store(effects);
         foreach ((CommandTicket ticket, Contracts.CommandAnswer response) in effects.Completed)
-            (ticket as CommandCall)?.Response(response);
+            (ticket as CommandCall)?.Respond(response);
         foreach ((QueryTicket ticket, Contracts.QueryAnswer response) in effects.Answered)
-            ((QueryCall)ticket).Response(response);
+            ((QueryCall)ticket).Respond(response);
         foreach ((WatchTicket ticket, Contracts.WatchPage page) in effects.WatchesAnswered)
-            ((WatchCall)ticket).Response(page);
+            ((WatchCall)ticket).Respond(page);
         foreach ((KeepAliveTicket ticket, Contracts.KeepAliveAnswer response) in effects.KeptAlive)
-            ((KeepAliveCall)ticket).Response(response);
+            ((KeepAliveCall)ticket).Respond(response);
         foreach (Replica.State.EndedSession ended in effects.SessionsEnded)
         {
             foreach (ClientConnection connection in _connections)

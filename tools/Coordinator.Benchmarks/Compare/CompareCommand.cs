@@ -91,8 +91,8 @@ internal sealed class CompareCommand
         List<(Figures, Figures)> rounds = [];
         for (int round = 0; round < _options.Rounds; round++)
         {
-            // Alternate which system is measured first, because the second one is affected by the disk activity of the
-            // first.
+            // Alternate which system is measured first, because the disk activity of the first measurement affects the
+            // second measurement.
             IContender[] order = round % 2 == 0 ? [coordinator, etcd] : [etcd, coordinator];
             Dictionary<IContender, Figures> figures = [];
             foreach (IContender contender in order)

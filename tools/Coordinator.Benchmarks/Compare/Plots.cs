@@ -85,8 +85,8 @@ internal static class Plots
     }
 
     /// <summary>
-    /// Returns one plot line per measured system. etcd is measured again for each Coordinator host, and its line uses
-    /// the results from the run with the first host.
+    /// Returns one plot line per measured system. etcd is measured once alongside each Coordinator host type, but only
+    /// the first of those measurements is plotted.
     /// </summary>
     private static IEnumerable<Line> LinesOf(IReadOnlyList<RowResult> results)
     {

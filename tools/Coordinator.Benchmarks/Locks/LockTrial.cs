@@ -11,8 +11,8 @@ namespace Coordinator.Benchmarks.Locks;
 internal sealed class LockTrial(string name, Func<ApplicationProcess, Task> injectFailure)
 {
     /// <summary>
-    /// The maximum time to wait for the lock. It exceeds the grace period for which Coordinator grants no locks after
-    /// data loss.
+    /// The maximum time to wait for the lock. This is longer than Coordinator's grace period after data loss, during
+    /// which no locks are granted.
     /// </summary>
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(100);
 

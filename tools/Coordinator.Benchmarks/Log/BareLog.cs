@@ -9,9 +9,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Benchmarks.Log;
 
 /// <summary>
-/// Appends to a peer's log in PostgreSQL without running the peer. It uses the production write statement, with the
-/// same data that one of three peers would write. The difference from a real group is the cost of replication and the
-/// state machine.
+/// Appends to a peer's log in PostgreSQL without running the peer. This class uses the production write statement and
+/// the same data that one of three peers would write. Comparing the result with a real group shows the cost of
+/// replication and of the state machine.
 /// </summary>
 internal sealed class BareLog : IAsyncDisposable
 {

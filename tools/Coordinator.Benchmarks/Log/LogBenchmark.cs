@@ -19,7 +19,8 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
     private const int Parts = 10;
 
     /// <summary>
-    /// Each trial run that selects the best worker count writes the total number of entries divided by this value.
+    /// The divisor that determines the size of a trial run. Each trial run tests one worker count and writes the total
+    /// number of entries divided by this value.
     /// </summary>
     private const int TrialShare = 40;
 
@@ -28,8 +29,8 @@ internal sealed class LogBenchmark(int entries, CancellationToken stopped)
     private static readonly int[] Batches = [1, 64, 512, 4_096];
 
     /// <summary>
-    /// The worker counts to try. Too few workers produce small batches, and thousands keep requests alive longer, which
-    /// increases garbage collection cost.
+    /// The worker counts to try. Too few workers produce small batches. Thousands of workers keep requests alive longer
+    /// and therefore increase the cost of garbage collection.
     /// </summary>
     private static readonly int[] Workers = [256, 1_024, 4_096];
 

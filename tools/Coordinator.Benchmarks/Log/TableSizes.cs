@@ -2,8 +2,10 @@ using Npgsql;
 
 namespace Coordinator.Benchmarks.Log;
 
-/// <summary>The disk usage of a database with one peer, and the part of it that is needed for a restart.</summary>
-/// <param name="KeptBytes">The size of the current snapshot and the entries after it.</param>
+/// <summary>
+/// The total disk usage of a database with one peer, and the number of bytes that the peer needs for a restart.
+/// </summary>
+/// <param name="KeptBytes">The size of the current snapshot and the log entries that follow it.</param>
 internal sealed record TableSizes(long Bytes, long KeptBytes)
 {
     private const string Sql =

@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams. The permissions
-/// that it uses come from the last role in the policy, because matching an earlier role would be unrealistically cheap.
+/// A realistic access policy with a few dozen teams. The benchmark's identity belongs to two teams. The benchmark's
+/// permissions come from the last role in the policy, because matching an earlier role would be unrealistically cheap.
 /// </summary>
 internal static class BenchmarkPolicy
 {

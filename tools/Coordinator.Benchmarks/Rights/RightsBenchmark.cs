@@ -3,8 +3,8 @@ using Coordinator.Benchmarks.Compare;
 namespace Coordinator.Benchmarks.Rights;
 
 /// <summary>
-/// Measures the cost of TLS and access control with two otherwise identical clusters. The clusters alternate every
-/// second, so that background load affects them equally.
+/// Measures the cost of TLS and access control by comparing two otherwise identical clusters. The benchmark switches
+/// between the clusters every second, so that background load affects both clusters equally.
 /// </summary>
 internal static class RightsBenchmark
 {
@@ -12,8 +12,8 @@ internal static class RightsBenchmark
     private static readonly TimeSpan Slice = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The warm-up time for both clusters. Without a warm-up, the JIT compilation of the TLS and access control code
-    /// would be counted as part of their cost.
+    /// The warm-up time for both clusters. Without a warm-up, JIT compilation time would be counted as a cost of TLS
+    /// and access control.
     /// </summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(60);
 

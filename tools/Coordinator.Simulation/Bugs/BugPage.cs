@@ -8,8 +8,9 @@ namespace Coordinator.Simulation.Bugs;
 /// Parses a Markdown page that defines planted bugs, which are deliberate bugs that the simulator must detect.
 /// </summary>
 /// <remarks>
-/// Each bug has a heading with its name, and a line with the broken safety rule, the seed and the invariant that
-/// detects it. It also has either a source diff or, for a bug in the simulated storage, the name of a switch.
+/// Each bug starts with a heading that contains the bug's name. One line then lists the broken safety rule, the seed
+/// and the invariant that detects the bug. A source diff defines the bug. A bug in the simulated storage has the name
+/// of a switch instead of a diff.
 /// </remarks>
 internal static partial class BugPage
 {

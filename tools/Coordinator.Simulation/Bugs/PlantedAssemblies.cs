@@ -4,8 +4,9 @@ using System.Runtime.Loader;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// Loads recompiled assemblies that contain a deliberately planted bug into a separate load context, together with the
-/// repository's assemblies that depend on them. Unaffected assemblies are shared with the default context.
+/// An assembly load context for recompiled assemblies that contain a deliberately planted bug. The context also loads
+/// the repository's assemblies that depend on the recompiled ones. Unaffected assemblies are shared with the default
+/// context.
 /// </summary>
 internal sealed class PlantedAssemblies : AssemblyLoadContext
 {
@@ -16,7 +17,8 @@ internal sealed class PlantedAssemblies : AssemblyLoadContext
             .ToDictionary(project => Path.GetFileName(project.Key), project => ProjectCompiler.Compile(project.Key, project));
 
     /// <summary>
-    /// Returns the name of the current load context, which is the bug's name if this code runs with a planted bug.
+    /// Returns the name of the current assembly load context. If this code runs with a planted bug, the context has the
+    /// name of the bug.
     /// </summary>
     public static string? CurrentContextName() => GetLoadContext(typeof(PlantedAssemblies).Assembly)!.Name;
 

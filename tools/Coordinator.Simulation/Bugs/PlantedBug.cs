@@ -4,8 +4,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// A bug that can be planted in a run to prove that an invariant detects it. The Markdown pages in this folder define
-/// the bugs.
+/// A deliberate bug that can be inserted into a simulation run to prove that an invariant detects the bug. The Markdown
+/// pages in this folder define the bugs.
 /// </summary>
 internal sealed record PlantedBug
 {
@@ -29,14 +29,14 @@ internal sealed record PlantedBug
     public IReadOnlyList<SourceChange> Changes { get; init; } = [];
 
     /// <summary>
-    /// The switches that enable this bug if it is in the simulated storage instead of the product's source. The tests
-    /// that compare the simulated storage with PostgreSQL use these switches too.
+    /// The switches that enable this bug in the simulated storage. Bugs in the product's source code use no switches.
+    /// The tests that compare the simulated storage with PostgreSQL use these switches too.
     /// </summary>
     public StoragePlants Storage { get; init; } = StoragePlants.None;
 
     /// <summary>
-    /// Whether only the checks of the client histories run, without the invariants that inspect the servers. This tests
-    /// whether the bug is visible to clients alone.
+    /// Whether the simulator checks only the client histories and skips the invariants that inspect the servers. This
+    /// mode tests whether clients can observe the bug.
     /// </summary>
     public bool IsJudgedByHistoriesAlone { get; init; }
 

@@ -35,7 +35,8 @@ internal sealed class PlantedProgram
         Its(HuntHere)(_bug.Name, _bug.Seed, [.. _bug.NoticedBy], _bug.IsJudgedByHistoriesAlone, limit);
 
     /// <summary>
-    /// Returns a delegate for the same static method in the assembly load context that contains the planted bug.
+    /// Returns a delegate for the copy of the given static method that is loaded in the planted bug's assembly load
+    /// context.
     /// </summary>
     public T Its<T>(T method)
         where T : Delegate

@@ -7,8 +7,8 @@ using Microsoft.CodeAnalysis.Text;
 namespace Coordinator.Simulation.Bugs;
 
 /// <summary>
-/// Recompiles a project in memory with some lines changed. It uses the compiler arguments from the build, so nothing
-/// else differs.
+/// Recompiles a project in memory with some source lines changed. The compiler arguments come from the regular build,
+/// so the result differs only in those lines.
 /// </summary>
 internal static class ProjectCompiler
 {

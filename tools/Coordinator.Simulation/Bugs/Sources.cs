@@ -11,7 +11,7 @@ internal static class Sources
 
     /// <summary>Returns the full path of a file.</summary>
     /// <param name="file">The path relative to the repository root.</param>
-    public static string Path(string file) => System.IO.Path.Combine(PendingMark("Repository"), file);
+    public static string Path(string file) => System.IO.Path.Combine(ReadMetadata("Repository"), file);
 
     /// <summary>Returns the arguments with which the build called the compiler.</summary>
     public static string[] CompilerArguments(string project) => File.ReadAllLines(
@@ -25,8 +25,8 @@ internal static class Sources
     }
 
     private static string IntermediateFolder(string project) =>
-        PendingMark("IntermediateFolder").Replace(Own.GetName().Name!, System.IO.Path.GetFileName(project), StringComparison.Ordinal);
+        ReadMetadata("IntermediateFolder").Replace(Own.GetName().Name!, System.IO.Path.GetFileName(project), StringComparison.Ordinal);
 
-    private static string PendingMark(string key) =>
+    private static string ReadMetadata(string key) =>
         Own.GetCustomAttributes<AssemblyMetadataAttribute>().Single(noted => noted.Key == key).Value!;
 }

@@ -25,8 +25,8 @@ internal sealed class ClientRequest
     public required SentTime FirstSent { get; init; }
 
     /// <summary>
-    /// The highest log index that was known to be committed and applied when a read started. The response must not
-    /// reflect an earlier index.
+    /// The highest log index that was known to be committed and applied when the read started. The response must
+    /// reflect the state at this index or later.
     /// </summary>
     public long FloorIndex { get; init; }
 

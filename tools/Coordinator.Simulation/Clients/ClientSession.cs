@@ -3,8 +3,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A client's view of its session. After <see cref="DeadlineUs"/> on its own clock, the client considers all of the
-/// session's grants lost, regardless of any messages (safety rule 13).
+/// A client's view of its session. When the client's own clock passes <see cref="DeadlineUs"/>, the client treats all
+/// of the session's grants as lost, regardless of any messages that it receives (safety rule 13).
 /// </summary>
 internal sealed class ClientSession(long id, long ttlUs)
 {
@@ -32,8 +32,8 @@ internal sealed class ClientSession(long id, long ttlUs)
     public int OpenRequests => _openRequests.Count;
 
     /// <summary>
-    /// The maximum number of request results that the group can currently be storing for this session. It counts all
-    /// requests from the oldest open one on, including those that have completed.
+    /// The maximum number of request results that the group might currently be storing for this session. The count
+    /// includes the oldest open request and all later requests, even completed ones.
     /// </summary>
     public long Window => _lastRequestId + 1 - AnsweredBelow;
 

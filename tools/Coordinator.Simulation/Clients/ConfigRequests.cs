@@ -79,8 +79,8 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
 
     /// <summary>Creates a random configuration read.</summary>
     /// <returns>
-    /// The query, and whether it reads a past revision. The caller needs to know this because a client can know a past
-    /// revision without knowing the log index at which it was seen.
+    /// The query, and a flag that indicates whether the query reads a past revision. The flag is needed because a
+    /// client can know a past revision without knowing the corresponding log index.
     /// </returns>
     public (Query Query, bool IsOfPast) MakeRead()
     {
@@ -168,7 +168,8 @@ internal sealed class ConfigRequests(World world, int client, Prng random)
     }
 
     /// <summary>
-    /// Creates a branch that either uses each key at most once, as validation requires, or deletes all keys by prefix.
+    /// Creates the operations for one branch of a transaction. The branch either deletes all keys under a prefix or
+    /// uses each key at most once, as validation requires.
     /// </summary>
     private List<ConfigOperation> AnyBranch(bool mayBind)
     {

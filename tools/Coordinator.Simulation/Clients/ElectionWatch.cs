@@ -11,8 +11,8 @@ internal sealed class ElectionWatch(SimulatedClient client, string election, lon
     public string Election { get; } = election;
 
     /// <summary>
-    /// The log index that the next notification must not precede. It starts as the highest index that was known to be
-    /// applied when the watch began, and is then the index of the last reported change.
+    /// The lowest log index that the next notification may have. The initial value is the highest index that was known
+    /// to be applied when the watch began. After each notification, the value is the index of the reported change.
     /// </summary>
     public long SeenIndex { get; set; } = floorIndex;
 

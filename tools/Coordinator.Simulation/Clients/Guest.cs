@@ -6,12 +6,12 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// A simulated client whose permissions change over time. It uses configuration, watches, locks and leases, whether or
-/// not it is allowed to.
+/// A simulated client whose permissions change over time. The client tries to use configuration, watches, locks and
+/// leases, even when it lacks permission.
 /// </summary>
 /// <remarks>
 /// Only guests use the names under "guest/". A guest repeats some requests later, like a client that missed the
-/// response (safety rule 14). The invariants check the responses at the replicas.
+/// response (safety rule 14). The simulator's invariants check the responses at the replicas.
 /// </remarks>
 internal sealed class Guest(World world, Identity identity, Prng random)
 {
@@ -131,8 +131,8 @@ internal sealed class Guest(World world, Identity identity, Prng random)
     private void AskInSession(Command command)
     {
         command.SessionId = SessionId;
-        // Occasionally try to use another guest's session. Send no request ID in that case, because it would use up one
-        // of the other guest's IDs.
+        // Occasionally try to use another guest's session. Omit the request ID in that case, so that the request does
+        // not use up one of the other guest's request IDs.
         if (random.Chance(0.1) && world.Access!.AnySession(random) is not 0 and var session && session != SessionId)
         {
             command.SessionId = session;

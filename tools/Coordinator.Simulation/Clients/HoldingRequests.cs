@@ -5,9 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Chooses the random resources that a simulated client queries, and creates its commands that force or request the
-/// release of other clients' grants. It uses the names of the reader-writer locks, semaphores, elections and leases
-/// that the clients acquire.
+/// Chooses random resources for a simulated client to query. Also creates commands that force or request the release of
+/// other clients' grants. The resources are the reader-writer locks, semaphores, elections and leases that the
+/// simulated clients acquire.
 /// </summary>
 internal sealed class HoldingRequests(World world, int client, Prng random)
 {

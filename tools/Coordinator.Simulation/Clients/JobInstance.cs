@@ -7,9 +7,9 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>A simulated application instance that defines and runs scheduled jobs.</summary>
 /// <remarks>
-/// The instance relies on its own wall clock and on possibly stale cluster data. It can therefore request a run too
-/// early, too late or after another instance has started it. It sends one request at a time and retries that request
-/// until it has a response.
+/// The instance relies on its own wall clock and on possibly stale cluster data. It can therefore request a job run too
+/// early, too late or after another instance has started the same run. The instance sends one request at a time and
+/// retries that request until a response arrives.
 /// </remarks>
 /// <param name="periodMs">
 /// The schedule. Each job is due whenever the wall-clock time is a multiple of this period.

@@ -16,8 +16,8 @@ internal static class KeyFamilies
     public const string Transacted = "one/";
 
     /// <summary>
-    /// The prefix of the keys that can change several at a time, through transactions, rollbacks and the end of a
-    /// session.
+    /// The prefix of the keys for which one operation can change several keys at once. Such operations are
+    /// transactions, rollbacks and the end of a session.
     /// </summary>
     public const string Shared = "cfg/";
 

@@ -11,8 +11,8 @@ internal sealed partial class LibraryClient
     private int _running;
 
     /// <summary>
-    /// The grants that the application has held. They are remembered because the library can return the same grant
-    /// again if it kept the lock cached after its release.
+    /// The grants that the application has held. The simulation remembers them because the client library can cache a
+    /// released lock and later return the same grant again.
     /// </summary>
     private readonly HashSet<Holding> _wasHeld = [];
 

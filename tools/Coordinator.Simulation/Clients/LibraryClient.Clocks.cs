@@ -4,11 +4,12 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// The part of the simulated client that models its machine, which can sleep or have its wall clock adjusted.
+/// The part of the simulated client that models the client's machine. The machine can sleep or have its wall clock
+/// adjusted.
 /// </summary>
 /// <remarks>
-/// A machine whose clock is set back never sleeps. The two together could hide the sleep from the client, and no safety
-/// rule promises to detect that.
+/// A machine whose clock is set back never sleeps. Setting the clock back could hide a sleep from the client, and no
+/// safety rule requires the client to detect a hidden sleep.
 /// </remarks>
 internal sealed partial class LibraryClient
 {
@@ -21,7 +22,8 @@ internal sealed partial class LibraryClient
     private long _wallOffsetUs = 1_000_000_000;
 
     /// <summary>
-    /// Whether this client's machine sleeps occasionally. The other clients' wall clocks are set back instead.
+    /// Whether this client's machine sleeps occasionally. If the machine never sleeps, the simulator sets its wall
+    /// clock back instead.
     /// </summary>
     public bool Sleeps => Number % 2 == 0;
 

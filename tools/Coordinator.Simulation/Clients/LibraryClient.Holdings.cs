@@ -5,12 +5,12 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// The part of the simulated application that uses reader-writer locks, semaphores, elections and leases, with the same
-/// names as the clients that do not use the library.
+/// The part of the simulated application that uses reader-writer locks, semaphores, elections and leases. The resource
+/// names are shared with the simulated clients that do not use the client library.
 /// </summary>
 /// <remarks>
-/// These grants are checked against the log instead of against what the application believes it holds, because the
-/// latter check supports only exclusive locks.
+/// The simulator checks these grants against the Raft log. The check against the application's own view of its grants
+/// supports only exclusive locks.
 /// </remarks>
 internal sealed partial class LibraryClient
 {
@@ -33,7 +33,7 @@ internal sealed partial class LibraryClient
         }
         AcquireRequest request = MakeRequest();
         AcquireOther(request);
-        // Several tasks of the application read concurrently, each with its own maximum hold time.
+        // Several tasks of the application acquire the read lock concurrently, each with its own maximum hold time.
         for (int readers = request is { IsShared: true, IsUpgradeable: false } ? random.Below(4) : 0; readers > 0; readers--)
         {
             AcquireRequest another = request with { MaxHold = AnyMaxHold(0.5) };

@@ -11,14 +11,16 @@ namespace Coordinator.Simulation.Clients;
 internal sealed partial class LibraryClient
 {
     /// <summary>
-    /// The commands whose callers have stopped waiting, oldest first. A command stays in this list until the log
-    /// confirms a request that began after it.
+    /// The abandoned commands, oldest first. A command is abandoned when its caller stops waiting. A command stays in
+    /// this list until the log confirms a later request.
     /// </summary>
     private readonly List<Command> _givenUp = [];
 
     private bool IsActive => !_isResting && !_isDraining && !_isAsleep;
 
-    /// <summary>Writes over a delayed connection, cancels the write, and writes again.</summary>
+    /// <summary>
+    /// Sends a write over a delayed connection, cancels the write, and then sends another write to the same key.
+    /// </summary>
     /// <returns><see langword="false"/> if the client is not connected.</returns>
     public bool TryGiveUpDelayedWrite(Prng fault)
     {
@@ -100,8 +102,8 @@ internal sealed partial class LibraryClient
     }
 
     /// <summary>
-    /// Returns a callback to invoke when the log confirms a request that begins now. The callback reports to the
-    /// invariants that the commands abandoned before now must no longer be applied.
+    /// Marks the start of a request, and returns a callback to invoke when the log confirms that request. The callback
+    /// notifies the invariants that commands abandoned before the request started must no longer be applied.
     /// </summary>
     private Action BeginOrderedRequest()
     {

@@ -4,23 +4,24 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// The part of the simulated application that keeps one acquire request waiting for the whole session, like a standby
-/// election candidate, while it sends many other requests.
+/// The part of the simulated application that keeps one acquire request waiting for the whole session, as a standby
+/// election candidate does. Meanwhile, the application sends many other requests.
 /// </summary>
 internal sealed partial class LibraryClient
 {
     /// <summary>The name prefix of the reentrant locks that only one client uses.</summary>
     public const string NestedPrefix = "rw/nested/";
 
-    // The number of loops and the acquisitions per loop are chosen so that together they use more request IDs than the
-    // cluster stores results for.
+    // The loop count and the number of acquisitions per loop are chosen so that the total number of requests exceeds
+    // the number of results that the cluster stores.
     private const int NestedLoops = 8;
     private const int NestedEntriesPerLoop = 70;
 
     private int _nestedEntries;
 
     /// <summary>
-    /// Keeps the only permit of a semaphore and waits for a second one, so the wait needs no other client.
+    /// Acquires the only permit of a semaphore and then requests a second permit. This creates a long wait without
+    /// involving another client.
     /// </summary>
     private void StandBy()
     {

@@ -19,7 +19,8 @@ internal sealed partial class LibraryClient
     public IEnumerable<Holding> Holdings => _held.Keys.Where(session => session.IsAlive).SelectMany(session => session.Holdings);
 
     /// <summary>
-    /// Returns whether the application has a grant's handle and has no indication that the grant may have ended.
+    /// Returns whether the application holds the handle of a grant and has no reason to suspect that the grant has
+    /// ended.
     /// </summary>
     public bool Believes(Holding holding) => !_isAsleep && holding.Unmeasured is null && IsCertain(holding.Session)
         && (holding.Lifetime is not { } lifetime || lifetime.Remaining(Now) > TimeSpan.Zero);
@@ -129,8 +130,9 @@ internal sealed partial class LibraryClient
     }
 
     /// <summary>
-    /// Records the revision at which a watch that started from the current state actually began, taken from the
-    /// server's first response. The response is ignored if the library has already abandoned that connection.
+    /// Records the actual start revision of a watch that was started from the current state. The revision comes from
+    /// the server's first response. The response is ignored if the client library has already abandoned the connection
+    /// that delivered the response.
     /// </summary>
     private void NoteBeginning(ClientFrame asked, WatchPage page)
     {

@@ -12,8 +12,8 @@ internal sealed partial class LibraryClient
     private readonly Dictionary<long, Asked> _asked = [];
 
     /// <summary>
-    /// Maps the time at which each keep-alive or session creation was sent on the client's clock to the simulation's
-    /// true time. The library reports a session's lifetime only in the client's time.
+    /// Maps the client clock time of each sent keep-alive or session creation request to the simulation's true time.
+    /// The mapping is needed because the client library reports a session's lifetime only in client clock time.
     /// </summary>
     private readonly Dictionary<TimeSpan, long> _sentAtUs = [];
     private readonly Dictionary<Session, List<Holding>> _held = [];
@@ -49,8 +49,8 @@ internal sealed partial class LibraryClient
                 _asked[frame.CorrelationId] = new Asked(frame, 0, false);
                 break;
             case ClientFrame.BodyOneofCase.Query:
-                // Record the highest known log index only for the first attempt of a read. The response can belong to
-                // any attempt, so it only has to reflect that index.
+                // Record the highest known log index only at the first attempt of a read. The response might belong to
+                // the first attempt, so the response is only required to reflect the index from that time.
                 if (_asked.TryAdd(frame.CorrelationId, new Asked(frame, frame.Query.Serializable ? 0 : Invariants.KnownIndex, false)))
                     Invariants.QuerySent(this, frame.Query);
                 break;
@@ -95,8 +95,8 @@ internal sealed partial class LibraryClient
             Invariants.CommandCompleted(this, command, response);
         if (response.Result.Error != ErrorCode.SessionNotFound)
             return;
-        // If the first attempt of a command gets SessionNotFound, the command must never be executed. The library
-        // relies on that when it repeats the write in its next session.
+        // If the first attempt of a command gets SessionNotFound, the command must never be executed. The client
+        // library relies on this guarantee when it repeats the write in a new session.
         if (!asked.IsRepeat)
             Invariants.CommandNeverExecuted(command);
         Invariants.SessionGone(command.SessionId);
@@ -117,8 +117,8 @@ internal sealed partial class LibraryClient
         }
         Invariants.SessionCompleted(
             new SessionBelief(session.Id, (long)session.Ttl.TotalMicroseconds, this, () => machine == _machine && !_isAsleep && IsCertain(session)), sentUs);
-        // After the machine has slept, the session stays in doubt until the cluster confirms a request that was sent
-        // after the sleep.
+        // After the machine has slept, the client cannot be sure that its session is alive until the cluster confirms a
+        // request that was sent after the sleep.
         if (IsCertain(session) && _doubted.Remove(session))
             BelieveStill(session);
     }

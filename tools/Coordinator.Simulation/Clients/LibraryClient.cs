@@ -84,8 +84,8 @@ internal sealed partial class LibraryClient(World world, int number, NodeClock c
         if (_machine is not { } machine || _isStopped)
             return;
         input(machine);
-        // Copy the effects first. Executing one can feed another input to the state machine, which produces more
-        // effects.
+        // Copy the effects first. Executing an effect can feed another input to the state machine, and that input can
+        // produce more effects.
         ClientEffect[] effects = [.. machine.TakeEffects()];
         foreach (ClientEffect effect in effects)
         {

@@ -139,7 +139,7 @@ internal sealed partial class PlainClient
         int dice = random.Below(100);
         if (dice < 70)
         {
-            AskInSession(session, _config.MakeChange(), PendingMark);
+            AskInSession(session, _config.MakeChange(), RecordResponse);
             return;
         }
         if (dice < 72)
@@ -158,10 +158,10 @@ internal sealed partial class PlainClient
     {
         FirstSent = Now,
         IsRepeatable = false,
-        Commanded = PendingMark,
+        Commanded = RecordResponse,
     });
 
-    private void PendingMark(CommandAnswer? response)
+    private void RecordResponse(CommandAnswer? response)
     {
         if (response is not null)
             _config.Note(response);

@@ -89,8 +89,8 @@ internal sealed partial class PlainClient
     }
 
     /// <summary>
-    /// Sends the session's oldest open request again with a new request ID. The session's request table is full of
-    /// later requests, so no retry with the old ID could succeed. An acquire request is not sent again and ends without
+    /// Resends the session's oldest open request with a new request ID. A retry with the old ID cannot succeed, because
+    /// the session's request table is full of later requests. An acquire request is not resent and completes without
     /// the lock.
     /// </summary>
     private void AskUnderNewId(ClientSession session, ClientRequest request)
@@ -155,8 +155,9 @@ internal sealed partial class PlainClient
     }
 
     /// <summary>
-    /// Returns the request's command with an up-to-date <c>AnsweredBelow</c> acknowledgment. Without it, the group
-    /// could not free old results, and a full request table would reject the request forever.
+    /// Returns the request's command with an up-to-date <c>AnsweredBelow</c> acknowledgment. The acknowledgment lets
+    /// the group free old results. Otherwise, the request would be rejected forever once the session's request table is
+    /// full.
     /// </summary>
     private static Command WithKnownResponses(ClientRequest request)
     {

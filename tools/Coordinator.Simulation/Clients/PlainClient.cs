@@ -41,8 +41,8 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
     }
 
     /// <summary>
-    /// Stops starting new work. First, the client forces or requests the release of a few random grants, so that the
-    /// invariants can check that their holders are notified.
+    /// Stops starting new work. Before stopping, the client forces or requests the release of a few random grants, so
+    /// that the invariants can check that the holders are notified.
     /// </summary>
     public override void Rest()
     {
@@ -120,8 +120,8 @@ internal sealed partial class PlainClient(World world, int number, NodeClock clo
         if (response is not { Result.Error: ErrorCode.Ok })
             return;
         var session = new ClientSession(response.Result.SessionId, ttlUs);
-        // Count the session's TTL from the first attempt to create it, because that attempt may be the one that
-        // succeeded.
+        // Measure the session's TTL from the first attempt to create the session, because the first attempt may be the
+        // one that succeeded.
         session.Responded(first.LocalUs);
         if (!session.IsAlive(Clock))
             return;

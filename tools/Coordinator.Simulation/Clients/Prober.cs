@@ -6,8 +6,8 @@ using Google.Protobuf;
 namespace Coordinator.Simulation.Clients;
 
 /// <summary>
-/// Checks whether the group can serve requests. Like a gateway, it sends requests only to the known leader, and waits
-/// while there is none. Each request creates a session that is never kept alive.
+/// Checks whether the group can serve requests. Like a gateway, the prober sends requests only to the known leader, and
+/// waits while no leader is known. Each request creates a session that is never kept alive.
 /// </summary>
 internal sealed class Prober(World world, Prng random)
 {

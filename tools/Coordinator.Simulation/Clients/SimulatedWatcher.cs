@@ -66,7 +66,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
     private void Submit(PeerProcess process, Watch watch, int ask, long floor)
     {
         WatchTicket ticket = process.Submit(watch, (from, page) => world.Network.Send(
-            from.Owner.Place, world.PlaceOfClient(client.Number), () => Reported(watch, ask, floor, page)));
+            from.Owner.Place, world.PlaceOfClient(client.Number), () => OnPage(watch, ask, floor, page)));
         world.Events.After(random.Between(500, 9_000) * 1_000, () =>
         {
             // If the watcher has moved on to a later request, drop this one at the replica, as a silo does when a
@@ -76,7 +76,7 @@ internal sealed class SimulatedWatcher(World world, SimulatedClient client, Prng
         });
     }
 
-    private void Reported(Watch watch, int ask, long floor, WatchPage page)
+    private void OnPage(Watch watch, int ask, long floor, WatchPage page)
     {
         if (ask != _asks || _isDraining)
             return;

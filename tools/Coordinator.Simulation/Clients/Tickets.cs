@@ -6,27 +6,27 @@ namespace Coordinator.Simulation.Clients;
 
 /// <summary>A command at a replica, with the callback for its response.</summary>
 internal sealed class ClientCommandTicket(
-    Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> responded)
+    Command command, ReadOnlyMemory<byte> payload, Action<PeerProcess, CommandAnswer> onResponse)
     : CommandTicket(command, payload)
 {
-    public void Response(PeerProcess process, CommandAnswer response) => responded(process, response);
+    public void Respond(PeerProcess process, CommandAnswer response) => onResponse(process, response);
 }
 
 /// <summary>A read at a replica, with the callback for its response.</summary>
-internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAnswer> responded) : QueryTicket(query)
+internal sealed class ClientQueryTicket(Query query, Action<PeerProcess, QueryAnswer> onResponse) : QueryTicket(query)
 {
-    public void Response(PeerProcess process, QueryAnswer response) => responded(process, response);
+    public void Respond(PeerProcess process, QueryAnswer response) => onResponse(process, response);
 }
 
 /// <summary>A pending watch request at a replica, with the callback that receives its batch of events.</summary>
-internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> responded) : WatchTicket(watch)
+internal sealed class ClientWatchTicket(Watch watch, Action<PeerProcess, WatchPage> onResponse) : WatchTicket(watch)
 {
-    public void Response(PeerProcess process, WatchPage page) => responded(process, page);
+    public void Respond(PeerProcess process, WatchPage page) => onResponse(process, page);
 }
 
 /// <summary>A keep-alive at a replica, with the callback for its response.</summary>
-internal sealed class ClientKeepAliveTicket(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> responded)
+internal sealed class ClientKeepAliveTicket(long sessionId, Identity? identity, Action<PeerProcess, KeepAliveAnswer> onResponse)
     : KeepAliveTicket(sessionId, identity)
 {
-    public void Response(PeerProcess process, KeepAliveAnswer response) => responded(process, response);
+    public void Respond(PeerProcess process, KeepAliveAnswer response) => onResponse(process, response);
 }

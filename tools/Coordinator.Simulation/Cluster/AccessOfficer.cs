@@ -75,8 +75,8 @@ internal sealed class AccessOfficer
     private AccessPolicy Draw()
     {
         var policy = new AccessPolicy { Enabled = _random.Chance(0.9), AuditKept = (int)_random.Between(1, 20) };
-        // Sessions that were created before the group supported access control store only their owner's name, not the
-        // operator flag. Give the operator's name a role, so that those sessions keep their permissions.
+        // If a session was created before the group supported access control, the session stores its owner's name but
+        // not the operator flag. Assign a role to the operator's name, so that such sessions keep their permissions.
         policy.Roles.Add(new AccessRole { Name = OperatorName, Grants = { new AccessGrant { Permissions = { Permissions } } } });
         policy.Bindings.Add(new AccessBinding { Role = OperatorName, Identities = { OperatorName } });
         for (int guest = 0; guest < _guests.Length; guest++)

@@ -5,9 +5,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
-/// Deploys a few instances of an application with jobs, and occasionally replaces one with another version that has a
-/// different schedule. It also kills instances, pauses and triggers jobs, forces the release of runs, and adjusts the
-/// silos' wall clocks.
+/// Deploys a few instances of an application that runs scheduled jobs. Occasionally replaces an instance with an
+/// application version that has a different schedule. This class also kills instances, pauses and triggers jobs,
+/// forcibly releases the locks of job runs, and adjusts the silos' wall clocks.
 /// </summary>
 internal sealed class JobDeployments(World world, Prng random)
 {

@@ -7,8 +7,8 @@ namespace Coordinator.Simulation.Cluster;
 
 /// <summary>Simulates an operator who adds, promotes, demotes, removes and replaces peers.</summary>
 /// <remarks>
-/// Changes run one at a time, and each is retried until its outcome is known. No change leaves a majority of voters
-/// with lost storage.
+/// Changes run one at a time, and each change is retried until its outcome is known. The operator never makes a change
+/// after which a majority of the voters would have lost their storage.
 /// </remarks>
 internal sealed class Operator(World world, Prng random)
 {

@@ -50,7 +50,8 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
 
     private static PeerPlan Add(World world, Prng random, bool isVoter)
     {
-        // The ID can exceed the next peer ID if an earlier addition was abandoned, because IDs need not be consecutive.
+        // This ID can be higher than the group's `NextPeerId` if an earlier addition was abandoned. That is allowed,
+        // because peer IDs need not be consecutive.
         var id = new PeerId(world.Peers.Count + 1);
         var record = new PeerRecord(id, new Guid(random.Bytes(16)), $"silo-{id}");
         var add = new AddPeer
@@ -71,8 +72,8 @@ internal sealed record PeerPlan(Happening Kind, ChangePeers Change, PeerRecord? 
     }
 
     /// <summary>
-    /// Returns whether a majority of the resulting voters can respond immediately. Lost peers and peers that do not
-    /// exist yet cannot.
+    /// Returns whether a majority of the voters can respond immediately after the change. A peer cannot respond if it
+    /// has lost its storage or does not exist yet.
     /// </summary>
     private static bool KeepsQuorum(World world, GroupMembership now, ChangePeers change) =>
         PeerChanges.Apply(now, change).Next is { ConfState.Voters: var voters }

@@ -9,7 +9,8 @@ namespace Coordinator.Simulation.Cluster;
 
 /// <summary>
 /// The part of the simulated process that handles client requests. Like a real silo, it attaches the caller's identity
-/// to each request (safety rule 28). In a scenario with guest clients, all other clients act as the operator.
+/// to each request (safety rule 28). If the scenario has guest clients with limited permissions, all other clients use
+/// the operator identity.
 /// </summary>
 internal sealed partial class PeerProcess
 {
@@ -20,7 +21,7 @@ internal sealed partial class PeerProcess
     public CommandTicket Submit(Command command, Action<PeerProcess, CommandAnswer> responded)
     {
         Command asked = command;
-        if (IsOperatorToken(command.Identity))
+        if (IsOperator(command.Identity))
         {
             asked = command.Clone();
             (asked.Identity, asked.Caller) = (Operator, Operator.Name);
@@ -37,7 +38,7 @@ internal sealed partial class PeerProcess
     public void Submit(Query query, Action<PeerProcess, QueryAnswer> responded)
     {
         Query asked = query;
-        if (IsOperatorToken(query.Identity))
+        if (IsOperator(query.Identity))
         {
             asked = query.Clone();
             asked.Identity = Operator;
@@ -50,7 +51,7 @@ internal sealed partial class PeerProcess
     public WatchTicket Submit(Watch watch, Action<PeerProcess, WatchPage> responded)
     {
         Watch asked = watch;
-        if (IsOperatorToken(watch.Identity))
+        if (IsOperator(watch.Identity))
         {
             asked = watch.Clone();
             asked.Identity = Operator;
@@ -62,11 +63,11 @@ internal sealed partial class PeerProcess
 
     public void KeepAlive(long sessionId, Action<PeerProcess, KeepAliveAnswer> responded, Identity? guest = null)
     {
-        var ticket = new ClientKeepAliveTicket(sessionId, IsOperatorToken(guest) ? Operator : guest, responded);
+        var ticket = new ClientKeepAliveTicket(sessionId, IsOperator(guest) ? Operator : guest, responded);
         Ask(machine => machine.Submit(ticket), () => responded(this, new KeepAliveAnswer { SessionId = sessionId, Error = ErrorCode.NotLeader }));
     }
 
-    private bool IsOperatorToken(Identity? said) => said is null && _world.Scenario.Guests > 0;
+    private bool IsOperator(Identity? said) => said is null && _world.Scenario.Guests > 0;
 
     /// <summary>Passes a request to this process's replica.</summary>
     /// <param name="reject">
@@ -96,7 +97,7 @@ internal sealed partial class PeerProcess
 
     public void Closed(SiloConnection connection) => _connections.Remove(connection);
 
-    /// <summary>Closes all connections, including those of clients that are long gone.</summary>
+    /// <summary>Closes all connections, including those of clients that no longer exist.</summary>
     public void CloseConnections()
     {
         foreach (SiloConnection connection in _connections.ToArray())
@@ -108,7 +109,7 @@ internal sealed partial class PeerProcess
         foreach ((CommandTicket ticket, CommandAnswer response) in effects.Completed)
         {
             if (ticket is ClientCommandTicket mine)
-                _effects.Add(() => mine.Response(this, response));
+                _effects.Add(() => mine.Respond(this, response));
         }
         foreach ((QueryTicket ticket, QueryAnswer response) in effects.Answered)
         {
@@ -117,15 +118,15 @@ internal sealed partial class PeerProcess
             QueryAnswer heard = _peer.IsAltered
                 ? new QueryAnswer { Error = ErrorCode.NotLeader, Position = response.Position }
                 : response;
-            _effects.Add(() => ((ClientQueryTicket)ticket).Response(this, heard));
+            _effects.Add(() => ((ClientQueryTicket)ticket).Respond(this, heard));
         }
         foreach ((WatchTicket ticket, WatchPage page) in effects.WatchesAnswered)
         {
             WatchPage heard = _peer.IsAltered ? new WatchPage { Error = ErrorCode.NotLeader } : page;
-            _effects.Add(() => ((ClientWatchTicket)ticket).Response(this, heard));
+            _effects.Add(() => ((ClientWatchTicket)ticket).Respond(this, heard));
         }
         foreach ((KeepAliveTicket ticket, KeepAliveAnswer response) in effects.KeptAlive)
-            _effects.Add(() => ((ClientKeepAliveTicket)ticket).Response(this, response));
+            _effects.Add(() => ((ClientKeepAliveTicket)ticket).Respond(this, response));
         foreach (EndedSession ended in effects.SessionsEnded)
         {
             foreach (SiloConnection connection in _connections)

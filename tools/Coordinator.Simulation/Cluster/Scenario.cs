@@ -13,9 +13,9 @@ namespace Coordinator.Simulation.Cluster;
 internal sealed record Scenario
 {
     /// <summary>
-    /// The first seed for which lease renewals can be batched. Even seeds from this value up to the first rollout seed
-    /// combine all lease renewals into batched log entries. The seeds that expose the planted bugs are lower and are
-    /// therefore unaffected.
+    /// The lowest seed for which lease renewals can be batched into shared log entries. Batching applies to
+    /// even-numbered seeds from this value up to the first seed that simulates settings rollouts. The seeds that expose
+    /// the deliberately planted bugs are lower than this value and are therefore unaffected.
     /// </summary>
     public const ulong SharedRenewalsFrom = 1_000_000;
 
@@ -75,7 +75,8 @@ internal sealed record Scenario
     public required int WindowReserve { get; init; }
 
     /// <summary>
-    /// The number of identities whose permissions change. If it is 0, there is no access policy and no authentication.
+    /// The number of guest identities, whose permissions change during the run. If the number is 0, there is no access
+    /// policy and no authentication.
     /// </summary>
     public required int Guests { get; init; }
 

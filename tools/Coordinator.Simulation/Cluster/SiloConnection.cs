@@ -89,7 +89,7 @@ internal sealed class SiloConnection(
     {
         if (response.Result.Error == ErrorCode.NotLeader)
         {
-            if (TakePendingNotification(untilUs, () => _open.ContainsKey(correlationId), () => Submit(correlationId, command, untilUs)))
+            if (ScheduleRetry(untilUs, () => _open.ContainsKey(correlationId), () => Submit(correlationId, command, untilUs)))
                 return;
             (response.Result.Error, response.LeaderHint) = Misrouted();
         }
@@ -101,7 +101,7 @@ internal sealed class SiloConnection(
     {
         if (response.Error == ErrorCode.NotLeader)
         {
-            if (TakePendingNotification(untilUs, () => true, () => Submit(correlationId, query, untilUs)))
+            if (ScheduleRetry(untilUs, () => true, () => Submit(correlationId, query, untilUs)))
                 return;
             (response.Error, response.LeaderHint) = Misrouted();
         }
@@ -112,7 +112,7 @@ internal sealed class SiloConnection(
     {
         if (response.Error == ErrorCode.NotLeader)
         {
-            if (TakePendingNotification(untilUs, () => true, () => KeepAlive(correlationId, sessionId, untilUs)))
+            if (ScheduleRetry(untilUs, () => true, () => KeepAlive(correlationId, sessionId, untilUs)))
                 return;
             response.Error = Misrouted().Error;
         }
@@ -122,7 +122,7 @@ internal sealed class SiloConnection(
     });
 
     /// <summary>Schedules a retry if no leader is known and the timeout has not elapsed.</summary>
-    private bool TakePendingNotification(long untilUs, Func<bool> isWanted, Action ask)
+    private bool ScheduleRetry(long untilUs, Func<bool> isWanted, Action ask)
     {
         if (_isClosed || LeaderHint().Length > 0 || events.NowUs >= untilUs)
             return false;

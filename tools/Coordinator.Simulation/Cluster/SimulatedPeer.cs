@@ -73,7 +73,10 @@ internal sealed class SimulatedPeer(World world, PeerKey key, SimulatedDatabase 
     /// <summary>The durability marker file, or <see langword="null"/> if there is none.</summary>
     public StorageWitness? File { get; set; }
 
-    /// <summary>Whether the database's history continues from the position in the durability marker.</summary>
+    /// <summary>
+    /// Whether the durability marker confirms that the database was not rolled back. That is the case if the database's
+    /// history continues from the position that the marker recorded.
+    /// </summary>
     public bool IsVouchedFor => File is { } file && Database.Moment.Continues(file.Moment);
 
     /// <summary>The highest feature level that the peer's next process supports.</summary>

@@ -59,8 +59,9 @@ internal sealed class World
     public SiloLinks? Links { get; set; }
 
     /// <summary>
-    /// Whether each peer's old process talks only to other old processes, and its new process only to other new ones.
-    /// This simulates a split hosting cluster in which each half considers the other dead.
+    /// Whether the old and new processes of the peers form two separate networks. Old processes communicate only with
+    /// old processes, and new processes only with new ones. This simulates a split hosting cluster in which each half
+    /// considers the other half dead.
     /// </summary>
     public bool IsSplitByAge { get; set; }
 

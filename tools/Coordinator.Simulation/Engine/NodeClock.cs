@@ -21,7 +21,9 @@ internal sealed class NodeClock(EventQueue events, double rate, long offsetUs)
         }
     }
 
-    /// <summary>Returns the real time that it takes this clock to advance by a duration.</summary>
+    /// <summary>
+    /// Returns how much true simulation time passes while this drifting clock advances by the given duration.
+    /// </summary>
     public long RealDuration(long localUs) => (long)Math.Ceiling(localUs / Rate);
 
     public void Suspend()

@@ -48,8 +48,9 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
         foreach (SimulatedPeer peer in world.Peers)
         {
             peer.IsHeldDown = false;
-            // Shut down a peer whose tampered or damaged storage has not been detected yet. Too few entries were
-            // written for a state hash comparison, and an idle group writes no more.
+            // Shut down a peer whose storage was tampered with or damaged, if the problem has not been detected yet.
+            // It might never be detected, because a state hash comparison needs more log entries and an idle group
+            // writes none.
             if (peer.IsAltered || peer.IsDamaged)
                 peer.CrashAll();
             peer.Clock.Resume();
@@ -65,8 +66,8 @@ internal sealed class FaultInjector(World world, IReadOnlyList<PlannedFault> pla
     {
         foreach (SimulatedPeer peer in world.Peers)
         {
-            // A peer that has lost its storage is normally not restarted, unless it still has to detect the loss. A
-            // peer whose row was deleted is restarted occasionally, because only a start attempt detects a missing row.
+            // A peer that has lost its storage is normally restarted only until it detects the loss. A peer whose
+            // row was deleted is restarted occasionally, because a missing row is detected only at startup.
             bool isUnfound = peer is { IsFound: false } and ({ IsOld: true } or { IsDamaged: true })
                 || (peer is { IsAltered: true, IsFound: false } && !_isOver);
             bool isStartable = !peer.IsRetired && (!peer.IsLost || isUnfound || (peer.IsEmptied && random.Chance(0.2)));

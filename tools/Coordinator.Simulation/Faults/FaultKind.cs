@@ -67,12 +67,14 @@ internal enum FaultKind
     ConnectionsRefused,
 
     /// <summary>
-    /// A client cancels a write, and the data from its closed connection arrives after its next write.
+    /// A client cancels a write and closes its connection. The canceled write then reaches the server after the
+    /// client's next write.
     /// </summary>
     LateWrite,
 
     /// <summary>
-    /// A client cancels a downgrade, and the data from its closed connection arrives after it has reacquired the lock.
+    /// A client cancels a lock downgrade and closes its connection. The canceled downgrade then reaches the server
+    /// after the client has reacquired the lock.
     /// </summary>
     LateDowngrade,
 }

@@ -77,9 +77,9 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Returns whether a key can be tampered with, which requires that no command's result depends on its value.
-    /// Otherwise, a leader with a tampered state would return wrong command results until it is detected. Reads are not
-    /// a problem, because the simulator suppresses that peer's read responses.
+    /// Returns whether the simulator is allowed to tamper with a key. This is allowed only if no command result depends
+    /// on the key's value. Otherwise, a leader with a tampered state would return wrong command results until the
+    /// tampering is detected. Reads are not a problem, because the simulator suppresses that peer's read responses.
     /// </summary>
     private static bool MayAlter(string key) => key.StartsWith(KeyFamilies.Plain, StringComparison.Ordinal);
 

@@ -20,8 +20,8 @@ internal sealed partial class InjectedFault
         if (!filesSee && !othersSee)
             return false;
         bool losesFile = othersSee && (!filesSee || random.Chance(0.5)) && random.Chance(0.5);
-        // If the durability marker has not recorded the lost writes, the restored database must start a new timeline.
-        // On the same timeline, it would look intact.
+        // If the durability marker has not recorded the lost writes, the restored database must start a new
+        // PostgreSQL timeline. On the same timeline, the database would appear intact.
         bool newTimeline = !filesSee || random.Chance(0.5);
         foreach (SimulatedPeer peer in peers)
         {
@@ -31,20 +31,20 @@ internal sealed partial class InjectedFault
             if (losesFile)
                 peer.File = null;
         }
-        // If only other peers have evidence of the rollback, partition or restart those peers. This tests that the
-        // rolled-back peer waits for them instead of trusting the responses of the remaining peers.
+        // If only other peers have evidence of the rollback, partition or restart those peers. The rolled-back peer
+        // must then wait for them, instead of trusting responses from peers that have no such evidence.
         if (!filesSee || losesFile)
             peers.ForEach(peer => Hinder(peer, [.. world.Peers.Where(other => Sees(other, peer))]));
         database.Restore(newTimeline);
         return true;
     }
 
-    private void Hinder(SimulatedPeer old, SimulatedPeer[] durabilityMarkers)
+    private void Hinder(SimulatedPeer old, SimulatedPeer[] observers)
     {
         bool isCutOff = random.Chance(0.5);
         bool isRestarted = random.Chance(0.5);
         long durationUs = Scenario.Options.ElectionTimeoutUs * random.Between(1, 8);
-        foreach (SimulatedPeer marker in durabilityMarkers)
+        foreach (SimulatedPeer marker in observers)
         {
             if (isRestarted)
                 marker.CrashAll();
@@ -64,8 +64,9 @@ internal sealed partial class InjectedFault
     private bool OthersSee(SimulatedPeer peer) => world.Peers.Exists(other => Sees(other, peer));
 
     /// <summary>
-    /// Returns whether another voter has stored a record of a write by <paramref name="peer"/> that is later than that
-    /// peer's backup. Such evidence of a rollback survives a restart.
+    /// Returns whether another voter has evidence that would reveal a rollback of <paramref name="peer"/> to its
+    /// backup. The evidence is a stored record of a write that the peer made after the backup. Because the record is
+    /// stored, it survives a restart.
     /// </summary>
     private bool Sees(SimulatedPeer other, SimulatedPeer peer) =>
         peer.Database.FindInBackup(peer.Key) is { } backup && other.Database != peer.Database && IsVoter(other)

@@ -74,7 +74,8 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Lets each peer reach only its neighbors. With three peers, all are neighbors, so each reaches only the next one.
+    /// Arranges the peers in a ring and lets each peer reach only its neighbors. In a ring of three, all peers are
+    /// neighbors, so each peer is allowed to reach only the next peer.
     /// </summary>
     private void CutRing(SimulatedNetwork network)
     {

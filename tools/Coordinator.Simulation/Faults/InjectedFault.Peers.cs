@@ -141,7 +141,7 @@ internal sealed partial class InjectedFault
 
     /// <summary>
     /// Changes leaders repeatedly while the databases drop some of the writes that replace conflicting log entries. A
-    /// peer can then apply entries for which its stored log still has the old, conflicting ones.
+    /// peer can then apply new entries while its stored log still contains the old entries at the same indexes.
     /// </summary>
     private void LoseTailReplacements()
     {

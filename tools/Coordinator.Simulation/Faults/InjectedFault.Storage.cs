@@ -83,9 +83,9 @@ internal sealed partial class InjectedFault
     }
 
     /// <summary>
-    /// Returns whether a fault is allowed to make a database lose data. Only a minority of the voters can be affected,
-    /// and each affected peer must have exactly one running activation to detect the loss. Otherwise, the rollback
-    /// could be undetectable, and no safety rule covers that case.
+    /// Returns whether a fault is allowed to make a database lose data. The loss must affect only a minority of the
+    /// voters. Each affected peer must also have exactly one running activation that can detect the loss. Otherwise,
+    /// the rollback could be undetectable, and no safety rule covers that case.
     /// </summary>
     private bool MayLose(SimulatedDatabase database)
     {

@@ -2,9 +2,11 @@ using System.Globalization;
 
 namespace Coordinator.Simulation.Faults;
 
-/// <summary>One occurrence of a fault. Its number identifies it in a run that omits other faults.</summary>
+/// <summary>
+/// One occurrence of a fault. The fault keeps its number even if the run is replayed without some of the other faults.
+/// </summary>
 /// <param name="Seed">
-/// The seed for the fault's own choices, so that omitting one fault does not affect the others.
+/// The seed for the fault's own random choices, so that omitting one fault does not affect the others.
 /// </param>
 internal sealed record PlannedFault(int Number, long AtUs, FaultKind Kind, ulong Seed)
 {

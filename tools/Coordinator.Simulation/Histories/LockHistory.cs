@@ -56,8 +56,8 @@ internal sealed class LockHistory(EventQueue events)
             case Command.OperationOneofCase.AcquireLock when IsPlain(command.AcquireLock.Kind, command.AcquireLock.Name):
                 AcquireEnded(_asked[(command.SessionId, command.RequestId)], result);
                 break;
-            // The response to a cancellation reports how the canceled acquire request ended, unless that request was
-            // neither waiting nor granted.
+            // The response to a cancellation also reports the outcome of the canceled acquire request. The exception
+            // is an acquire request that was neither waiting nor granted, for which the cancellation returns an error.
             case Command.OperationOneofCase.CancelWait when result.Error == ErrorCode.Ok && FindAsked(command) is { } asked:
                 AcquireEnded(asked, result);
                 break;

@@ -23,8 +23,9 @@ internal sealed class AckedIsDurable : Invariant
         {
             case { Type: MessageType.AppResp, Reject: false }:
                 Require(row.HardState.Term >= message.Term, () => $"{Say(envelope)}, but the stored term is {row.HardState.Term}");
-                // The acknowledged entries may be missing if a later term is stored. One write can combine two updates
-                // and store only the later term's entries, which is equivalent to writing both in turn.
+                // The acknowledged entries are allowed to be missing if the stored term is higher than the message's
+                // term. One database write can combine two updates and store only the entries of the later term. That
+                // is equivalent to writing the two updates one after the other.
                 Require(
                     row.LastIndex >= message.Index || row.HardState.Term > message.Term,
                     () => $"{Say(envelope)}, but the stored log ends at {row.LastIndex}");

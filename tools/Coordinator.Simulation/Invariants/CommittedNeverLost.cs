@@ -19,8 +19,8 @@ internal sealed class CommittedNeverLost(CommittedLog log, Func<World> world) : 
     {
         World now = world();
         PeerId[] durable = [.. now.Peers.Where(peer => peer.IsLost || Holds(peer.Database.Find(peer.Key), entry)).Select(peer => peer.Id)];
-        // Accept a quorum of either the current or the previous membership. Entries that were committed together with a
-        // membership change were committed by the previous one.
+        // Accept a quorum of either the current or the previous membership. An entry that was committed together
+        // with a membership change needed only a quorum of the previous membership.
         Require(
             IsQuorum(now.Invariants.Membership.ConfState, durable) || IsQuorum(now.Invariants.EarlierMembership.ConfState, durable),
             () => $"entry {entry.Index} of term {entry.Entry.Term} was applied, but is durable only on {string.Join(' ', durable)}");

@@ -66,11 +66,13 @@ internal sealed partial class ConfigLedger(StateSettings settings, long baseInde
         LastRevisionOfCommand = 0;
         _index = entry.Index;
         _logTimeUs = Math.Max(_logTimeUs, entry.Entry.Stamp);
-        // Clocks differ slightly, so only a time that is far behind counts as a clock that was set back.
+        // Ignore a timestamp that is only slightly earlier than the last one, because clocks differ slightly. A much
+        // earlier timestamp means that a clock was set back.
         long reportedMs = entry.Command?.UnixMs ?? 0;
         if (reportedMs > UnixMs || (reportedMs > 0 && reportedMs < UnixMs - CoordinationState.ClocksDifferMs))
             UnixMs = reportedMs;
-        // End the sessions that this entry's timestamp expires before executing its command (safety rule 10).
+        // Before executing the entry's command, end the sessions that have expired by the entry's timestamp (safety
+        // rule 10).
         EndSessions(entry, isDue: true);
         if (isNew && entry.Command is { } command && ConfigCommands.Knows(command.OperationCase)
             && HoldingLedger.IsExecuted(entry.Result.Error) && !HoldingLedger.IsForbidden(entry.Result.Error)

@@ -8,8 +8,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that diverging replicas are detected (safety rule 9). Replicas with intact storage must have the same state
-/// hash at each <c>CheckState</c> entry, and the hash that the leader declares correct must be theirs. A replica with a
-/// different hash must be quarantined when it applies that declaration.
+/// hash at each <c>CheckState</c> entry. The leader must declare that hash to be the correct one. A replica with a
+/// different hash must be quarantined when it applies the leader's declaration.
 /// </summary>
 internal sealed class DivergenceIsFound : Invariant
 {

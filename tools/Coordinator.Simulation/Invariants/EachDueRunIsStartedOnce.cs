@@ -7,13 +7,13 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each due run of a job is started once, and is started again only if its holder or an operator requested
-/// that.
+/// Checks that each due run of a job is started once. A run may be started again only at the request of its holder or
+/// an operator.
 /// </summary>
 /// <remarks>
-/// Runs must not overlap, must use the current schedule, and must not start before some silo's clock has reached their
-/// due time. A start that meets these conditions must not be rejected. The sessions that registered a job must be
-/// notified of its changes immediately.
+/// Runs must not overlap and must use the current schedule. A run must not start until at least one silo's clock has
+/// reached the run's due time. A start that meets these conditions must not be rejected. When a job changes, the
+/// sessions that registered the job must be notified immediately.
 /// </remarks>
 internal sealed class EachDueRunIsStartedOnce : Invariant
 {

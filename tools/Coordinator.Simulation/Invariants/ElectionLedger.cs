@@ -3,7 +3,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Records every leader of every election and each value that it published, with the index of the corresponding entry.
+/// Records every leader of every election and every value that each leader published, together with the index of the
+/// corresponding log entry.
 /// </summary>
 internal sealed class ElectionLedger(HoldingLedger holdings)
 {

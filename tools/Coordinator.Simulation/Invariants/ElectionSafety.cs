@@ -5,7 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each term has at most one leader (Raft §5.2), and that this leader is a single activation.
+/// Checks that each term has at most one leader (Raft §5.2). Two activations of the same peer must not both lead in one
+/// term.
 /// </summary>
 internal sealed class ElectionSafety : Invariant
 {

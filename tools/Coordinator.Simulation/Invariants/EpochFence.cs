@@ -4,8 +4,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that no write of an older activation is committed after a newer activation, and that no write is committed
-/// twice or out of order (safety rule 3).
+/// Checks that an activation commits no write after a newer activation has taken over. Also checks that no write is
+/// committed twice or out of order (safety rule 3).
 /// </summary>
 internal sealed class EpochFence : Invariant
 {

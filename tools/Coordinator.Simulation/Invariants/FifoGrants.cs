@@ -3,9 +3,9 @@ using Coordinator.Contracts;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that waiters are granted in log order in every queue (safety rule 20). Three kinds of requests can go first:
-/// an upgrade to a write lock, the candidate to which an election's leader hands over, and a request that is allowed to
-/// overtake a waiter for several resources.
+/// Checks that every queue grants its waiting requests in log order (safety rule 20). Three kinds of requests can skip
+/// ahead. The first is an upgrade to a write lock. The second is the candidate that receives leadership in a handover.
+/// The third is a request that is allowed to overtake a multi-resource request.
 /// </summary>
 internal sealed class FifoGrants(HoldingLedger ledger) : Invariant
 {

@@ -5,8 +5,7 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a write that its caller has abandoned is never applied after a later request of the same client (rule
-/// 30).
+/// Checks that an abandoned write is never applied after a later request from the same client (rule 30).
 /// </summary>
 internal sealed class GivenUpIsNotAppliedLate(HoldingLedger ledger) : Invariant
 {

@@ -5,8 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a session can release its grants no matter how full its request table is, because other sessions may be
-/// waiting for them.
+/// Checks that a session can release its grants even when its request table is full. Other sessions may be waiting for
+/// those resources.
 /// </summary>
 internal sealed class GivingBackPasses(HoldingLedger ledger) : Invariant
 {

@@ -6,9 +6,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a holder's own deadline has passed when the log expires its grant, so that it never overlaps with the
-/// next holder (safety rule 13). This covers all kinds of grants, including leases and each reentrant acquisition of a
-/// lock.
+/// Checks that a holder's local deadline passes before the cluster expires the grant, so that two successive holders
+/// never overlap (safety rule 13). This covers all kinds of grants, including leases and each reentrant acquisition of
+/// a lock.
 /// </summary>
 internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
 {
@@ -27,7 +27,9 @@ internal sealed class HolderDeadlineFirst(Func<World> world) : Invariant
             RequireOver(client);
     }
 
-    /// <summary>Checks that a client that wakes does not rely on a grant that expired while it slept.</summary>
+    /// <summary>
+    /// Checks that a client does not rely on a grant that expired while the client's machine was asleep.
+    /// </summary>
     public override void ClientWoke(SimulatedClient client)
     {
         if (client is LibraryClient library)

@@ -8,9 +8,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a client with a live session is notified when one of its grants is revoked or it is asked to release
-/// one, and that it receives no false notifications. A session watch must report such an event immediately, and not
-/// only with its next progress notification.
+/// Checks that a client with a live session is notified when a grant is revoked or its release is requested. The client
+/// must receive no false notifications. A session watch must report such an event immediately, without waiting for the
+/// next progress notification.
 /// </summary>
 internal sealed class HoldersAreNotified(HoldingLedger ledger) : Invariant
 {

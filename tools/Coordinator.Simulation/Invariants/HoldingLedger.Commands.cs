@@ -26,15 +26,15 @@ internal sealed partial class HoldingLedger
     }
 
     /// <summary>
-    /// Returns whether a command was executed. Otherwise, it was rejected before execution and no result is stored
-    /// under its ID.
+    /// Returns whether the error code means that the command was executed. If the result is false, the command was
+    /// rejected before execution, and no result is stored under its request ID.
     /// </summary>
     public static bool IsExecuted(ErrorCode error) => error is not (
         ErrorCode.SessionNotFound or ErrorCode.RequestIdStale or ErrorCode.RequestMismatch or ErrorCode.TooManyOpenRequests);
 
     /// <summary>
-    /// Returns whether a command was denied for lack of permission. It had no effect, but the denial is stored as its
-    /// result.
+    /// Returns whether a command was denied for lack of permission. A denied command has no effect, but the denial is
+    /// stored as the command's result.
     /// </summary>
     public static bool IsForbidden(ErrorCode error) => error is ErrorCode.PermissionDenied or ErrorCode.Unauthenticated;
 
@@ -126,8 +126,8 @@ internal sealed partial class HoldingLedger
     }
 
     /// <summary>
-    /// Reports a lock as expired after its session has released the last acquisition that was still valid. Any
-    /// remaining reentrant acquisitions have passed their maximum hold time, and the client must already know that.
+    /// Reports a lock as expired when its session has released the last unexpired acquisition. Any remaining reentrant
+    /// acquisitions have exceeded their maximum hold time, so the client must already consider them expired.
     /// </summary>
     private void ReportRemainingHoldsExpired(ObservedClaim held)
     {

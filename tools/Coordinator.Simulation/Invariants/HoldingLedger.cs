@@ -4,8 +4,8 @@ using Coordinator.Replica.State;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A simple reference model of holders and waiters. It is derived only from the results of the entries, independently
-/// of the replicated state.
+/// A simple reference model of holders and waiters. The model is derived only from the results of the log entries and
+/// does not read the replicated state.
 /// </summary>
 internal sealed partial class HoldingLedger
 {
@@ -41,8 +41,8 @@ internal sealed partial class HoldingLedger
     public Action<ObservedClaim>? Granting { get; set; }
 
     /// <summary>
-    /// A callback that is invoked after an acquire request is queued. It is also invoked, with <see langword="true"/>,
-    /// for a request that was rejected as a deadlock, which is temporarily treated as queued.
+    /// A callback that is invoked after an acquire request is queued. For a request that was rejected as a deadlock,
+    /// the callback is invoked with <see langword="true"/>, and the request is temporarily treated as queued.
     /// </summary>
     public Action<ObservedClaim, bool>? Waits { get; set; }
 
@@ -56,8 +56,8 @@ internal sealed partial class HoldingLedger
     public Action<ObservedClaim>? RanOut { get; set; }
 
     /// <summary>
-    /// Returns whether other requests are sometimes allowed to overtake a waiter, which is the case if it waits for
-    /// several resources (safety rule 20).
+    /// Returns whether other requests are sometimes allowed to overtake this waiter. This is true for a waiter that
+    /// requests several resources (safety rule 20).
     /// </summary>
     public bool CanBePassed(ObservedClaim waiter) => waiter.IsOneOfSeveral && Level >= FeatureLevels.YieldingReservations;
 
@@ -85,7 +85,7 @@ internal sealed partial class HoldingLedger
             End(ended);
         foreach (EndedSession ended in effects.SessionsEnded)
             EndSession(ended);
-        // Expirations come before the command, and queues are served after it (safety rule 10).
+        // Process expirations before the command, and grants to queued requests after the command (safety rule 10).
         foreach (WaitEnded ended in effects.WaitsEnded)
         {
             if (ended.Result.Outcome != Outcome.Granted)

@@ -27,7 +27,7 @@ internal sealed class HoldingView(HoldingKind kind, string name)
     public long KeptOutUntilUs { get; set; }
 
     /// <summary>
-    /// The session to which the election's leader handed over in the current log entry, or 0 if there is none.
+    /// The session that received leadership through a handover in the current log entry, or 0 if there was no handover.
     /// </summary>
     public long HeirSessionId { get; set; }
 
@@ -35,7 +35,7 @@ internal sealed class HoldingView(HoldingKind kind, string name)
 
     public void NoteHolders(long index) => _history.Add((index, [.. Holders.Select(held => held.Token).Order()]));
 
-    /// <summary>Returns the tokens with which the resource was held after an entry.</summary>
+    /// <summary>Returns the fencing tokens of the resource's holders after the log entry at the given index.</summary>
     public long[] TokensAt(long index)
     {
         for (int i = _history.Count - 1; i >= 0; i--)

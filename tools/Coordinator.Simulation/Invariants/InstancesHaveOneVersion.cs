@@ -10,10 +10,10 @@ namespace Coordinator.Simulation.Invariants;
 /// rollout.
 /// </summary>
 /// <remarks>
-/// An instance's settings must equal the keys at one revision, plus whole rollouts that targeted one of the instance's
-/// labels at that revision. A rollout's values must be written to the keys all at once, in the revision that publishes
-/// it. At the end of the run, each instance must have the latest keys and every active rollout for it that it has not
-/// rejected.
+/// An instance's settings must consist of the keys at one revision plus complete rollouts. Each of those rollouts must
+/// have targeted one of the instance's labels at that revision. Publishing a rollout must write all of its values to
+/// the keys in a single revision. At the end of the run, each instance must have the latest keys. It must also have
+/// every active rollout that targets it, unless it rejected the rollout.
 /// </remarks>
 internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedger config, Happenings happenings) : Invariant
 {
@@ -67,9 +67,9 @@ internal sealed class InstancesHaveOneVersion(ReleaseLedger releases, ConfigLedg
     }
 
     /// <summary>
-    /// Returns the combinations of active rollouts that an instance is allowed to have applied: none, one, or one for
-    /// each of the two settings prefixes. An instance can lack a rollout because it has not received it yet or has
-    /// rejected it.
+    /// Returns the combinations of active rollouts that an instance may have applied. A combination contains no
+    /// rollout, one rollout, or one rollout for each of the two settings prefixes. A rollout can be missing because the
+    /// instance has not received it yet or has rejected it.
     /// </summary>
     private static IEnumerable<IntendedRelease[]> Choices(IntendedRelease[] live) =>
     [

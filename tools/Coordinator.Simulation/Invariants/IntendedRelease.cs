@@ -11,8 +11,8 @@ namespace Coordinator.Simulation.Invariants;
 internal sealed record IntendedRelease(string Id, string Prefix, string? First, IReadOnlyList<(string Key, string? Value)> Changes)
 {
     /// <summary>
-    /// The revision at which the rollout was started for the instances with its label, or <see langword="null"/> if it
-    /// has not started.
+    /// The revision at which the rollout started on the instances that have its target label, or <see langword="null"/>
+    /// if the rollout has not started.
     /// </summary>
     public long? OutAt { get; set; }
 

@@ -105,14 +105,16 @@ internal abstract class Invariant
     {
     }
 
-    /// <summary>Called when a client concludes that a command that it sent once will never be executed.</summary>
+    /// <summary>
+    /// Called when a client has sent a command only once and concludes that the command will never be executed.
+    /// </summary>
     public virtual void CommandNeverExecuted(Command command)
     {
     }
 
     /// <summary>
-    /// Called when the log has confirmed a request that the client started after it abandoned
-    /// <paramref name="command"/>.
+    /// Called when a client has abandoned <paramref name="command"/> and the cluster has since committed a later
+    /// request from that client.
     /// </summary>
     public virtual void CommandSuperseded(LibraryClient client, Command command)
     {
@@ -143,8 +145,8 @@ internal abstract class Invariant
     }
 
     /// <summary>
-    /// Called when the cluster reports the first revision of a client library watch that was started from the current
-    /// state.
+    /// Called when the cluster reports the first revision of a watch in the client library. This applies only to a
+    /// watch that starts from the current state.
     /// </summary>
     public virtual void WatchBegan(ConfigWatch watch, long nextRevision)
     {
@@ -187,8 +189,8 @@ internal abstract class Invariant
     }
 
     /// <summary>
-    /// Called repeatedly after the faults are healed, while the clients start no new work, to check that all
-    /// notifications are eventually delivered.
+    /// Checks that all notifications are eventually delivered. The simulation calls this method repeatedly after the
+    /// faults have ended, while the clients start no new work.
     /// </summary>
     /// <returns>
     /// A description of a notification that is still outstanding, or <see langword="null"/> if there is none.

@@ -63,7 +63,8 @@ internal sealed partial class InvariantSet
         _trace.Add($"client {client.Number}: {query.QueryCase} completed at {response.Position.Index}");
         foreach (Invariant invariant in _all)
             invariant.ReadCompleted(client, query, floorIndex, response);
-        // Every later linearizable read must see at least what this one saw.
+        // Every later linearizable read must return a state that is at least as recent as the state that this read
+        // returned.
         if (!query.Serializable)
             KnownIndex = Math.Max(KnownIndex, response.Position.Index);
     }

@@ -98,7 +98,7 @@ internal sealed partial class InvariantSet
     /// <summary>The membership before <see cref="Membership"/>.</summary>
     public GroupMembership EarlierMembership { get; private set; }
 
-    /// <summary>The highest log index that any completed request has reflected.</summary>
+    /// <summary>The highest log index in the response to any completed request.</summary>
     public long KnownIndex { get; private set; }
 
     /// <summary>The highest revision that any writer has received.</summary>

@@ -5,7 +5,7 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an entry that is committed in a term is in the log of every leader of a later term (Raft §5.4).
+/// Checks that the log of every leader contains all entries that were committed in earlier terms (Raft §5.4).
 /// </summary>
 internal sealed class LeaderCompleteness(CommittedLog log, Func<World> world) : Invariant
 {

@@ -7,8 +7,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that entries with the same index and term are identical and have identical predecessors (Raft §5.3). Each
-/// entry is recorded with the term of the previous entry, and the rest follows by induction.
+/// Checks that entries with the same index and term are identical and have identical predecessors (Raft §5.3). The
+/// check records each entry with the term of the previous entry. By induction, all earlier entries then match too.
 /// </summary>
 internal sealed class LogMatching : Invariant
 {

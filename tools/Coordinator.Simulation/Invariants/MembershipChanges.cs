@@ -37,8 +37,8 @@ internal sealed class MembershipChanges(GroupMembership first, Happenings happen
                 Require(_storages[peer.Id] == peer.StorageId, () => $"entry {entry.Index} changes the storage ID of peer {peer.Id}");
         }
         _last = now;
-        // Count the case in which a leader removed itself from the group. It has already stepped down at this entry, so
-        // it is recognized by its vote for itself in the entry's term.
+        // Count the case in which a leader removed itself from the group. The peer has already stepped down when it
+        // applies this entry. Identify the former leader by checking that it voted for itself in the entry's term.
         if (process.Machine!.Raft.Vote == process.Peer && process.Machine.Raft.Term == entry.Entry.Term && !to.Contains(process.Peer))
             happenings.Count(Happening.LeaderLeft);
     }

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire request is rejected as a deadlock if and only if it would create a cycle of sessions that can
-/// do nothing but wait for each other.
+/// Checks that an acquire request is rejected as a deadlock if and only if it would create a wait cycle. In such a
+/// cycle, every session is blocked by another and has no other work.
 /// </summary>
 internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
 {
@@ -28,7 +28,8 @@ internal sealed class NoDeadlock(HoldingLedger ledger) : Invariant
         return reached.Contains(self);
     }
 
-    // A session with several waits, or with a concurrent wait, has other work that can still release its locks.
+    // A session is not considered blocked if it has several waiting requests or a request that is marked as concurrent.
+    // Such a session has other work that can still release its locks.
     private HashSet<long> WaitsFor(long session)
     {
         List<ObservedClaim> waits = [.. ledger.Waiting.Where(waiter => waiter.SessionId == session)];

@@ -6,8 +6,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a session does not expire until its TTL has passed, in real time, since its last acknowledged keep-alive
-/// was sent.
+/// Checks that a session does not expire early. A full TTL must pass in real time, counted from when the client sent
+/// the last acknowledged keep-alive.
 /// </summary>
 internal sealed class NoEarlyExpiry(Scenario scenario, EventQueue events) : Invariant
 {

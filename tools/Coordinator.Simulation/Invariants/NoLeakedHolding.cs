@@ -5,8 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that an acquire request that failed or was canceled is never granted later, and that it is neither held nor
-/// waiting once its client has received that result (safety rule 16). After all clients have stopped, no locks or
+/// Checks that a failed or canceled acquire request is never granted later. After the client has received the result,
+/// the request must neither hold nor wait for a resource (safety rule 16). After all clients have stopped, no locks or
 /// sessions may remain.
 /// </summary>
 internal sealed class NoLeakedHolding(HoldingLedger ledger) : Invariant

@@ -53,18 +53,21 @@ internal sealed class ObservedClaim
     public long LockDelayUs { get; set; }
 
     /// <summary>
-    /// The minimum hold time. No other request gets the resource until this time after the grant has passed.
+    /// The minimum hold time, counted from the grant. No other request can acquire the resource during this time.
     /// </summary>
     public long AtLeastUs { get; init; }
 
-    /// <summary>The log time at which the request was queued or, once it is held, granted.</summary>
+    /// <summary>
+    /// The log time at which the request was granted or, if it is still waiting, the log time at which it was queued.
+    /// </summary>
     public long SinceUs { get; set; }
 
     /// <summary>For an election, the value that its leader publishes.</summary>
     public string Value { get; set; } = "";
 
     /// <summary>
-    /// Whether the session can cache the lock, and is asked to release it when another session requests it.
+    /// Whether the session can cache the lock. The session is asked to release a cached lock when another session
+    /// requests that lock.
     /// </summary>
     public bool IsKept { get; set; }
 

@@ -7,9 +7,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a client that observes an election never sees an older leader or value after a newer one, and never
-/// starts with an older state than any client had seen. The observer must be notified of changes immediately instead of
-/// with the next progress notification, and must eventually see the current leader.
+/// Checks that an election observer never sees an older leader or value after a newer one. The observer's first state
+/// must be at least as recent as any state that a client had already seen. The observer must be notified of changes
+/// immediately, without waiting for the next progress notification. It must eventually see the current leader.
 /// </summary>
 internal sealed class ObservedElectionsGoForward(HoldingLedger holdings, Happenings happenings) : Invariant
 {

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that at most one reader of a lock has the right to upgrade, and that no other reader waits for an upgrade in
-/// the meantime. Two upgrades therefore never wait for each other.
+/// Checks that at most one reader holds a lock in upgradeable mode, and that no other reader waits for an upgrade
+/// during that time. Two upgrades therefore never wait for each other.
 /// </summary>
 internal sealed class OneMayUpgrade : Invariant
 {

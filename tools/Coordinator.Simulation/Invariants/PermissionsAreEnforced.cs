@@ -16,7 +16,10 @@ namespace Coordinator.Simulation.Invariants;
 /// </remarks>
 internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger holdings, Happenings happenings) : Invariant
 {
-    /// <summary>Whether each request was allowed. For a wait, whether it was still allowed when it ended.</summary>
+    /// <summary>
+    /// Whether each request was allowed. For a request that waited, the value is whether the request was still allowed
+    /// when the wait ended.
+    /// </summary>
     private readonly Dictionary<(long Session, long Request), bool> _allowed = [];
 
     protected override string Name => "permissions are enforced";
@@ -35,7 +38,10 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         CheckCommand(entry, command, who);
     }
 
-    /// <summary>Checks a grant against the policy after this entry, which may itself change the policy.</summary>
+    /// <summary>
+    /// Checks a grant against the access policy that applies after this log entry, because the entry itself may change
+    /// the policy.
+    /// </summary>
     public override void Granting(long index, ObservedClaim claim) => Require(
         MayHold(index, claim), () => $"entry {index} grants {claim}, whose owner has no permission for it");
 
@@ -99,7 +105,8 @@ internal sealed class PermissionsAreEnforced(RightsLedger rights, HoldingLedger 
         }
         foreach (HoldingEnded ended in entry.HoldingsEnded.Where(ended => ended.Reason == HoldingEndReason.Forced))
         {
-            // A lease from before the group supported access control has no owner until it is renewed.
+            // A lease that was created before the group supported access control has no owner until the lease is
+            // renewed.
             if (rights.OwnerOf(ended.SessionId != 0 ? ended.SessionId : ended.Token) is not { Operator: false } owner)
                 continue;
             happenings.Count(Happening.HoldingForbidden);

@@ -22,7 +22,8 @@ internal sealed class PlainJob(string name)
     public long? ExpiredUs { get; set; }
 
     /// <summary>
-    /// The Unix time up to which all runs count as started, based on the most recent leader clock reading.
+    /// A Unix time that is based on the leader's most recent clock reading. All runs that are due at or before this
+    /// time count as started.
     /// </summary>
     public long LastDueMs { get; set; }
 
@@ -32,8 +33,8 @@ internal sealed class PlainJob(string name)
     public StartedTimes Started { get; } = new();
 
     /// <summary>
-    /// The due times and attempt numbers of the runs that have been started. A run whose lock never reached its client
-    /// is removed again.
+    /// The due times and attempt numbers of the runs that have been started. A run is removed from this set if the
+    /// client never received the run's lock.
     /// </summary>
     public HashSet<(long DueMs, int Attempt)> Runs { get; } = [];
 

@@ -13,7 +13,10 @@ internal sealed class PlainPolicy(AccessPolicy policy)
 
     public AccessPolicy Source => policy;
 
-    /// <summary>Returns whether an identity has a permission for all names of a kind with a prefix.</summary>
+    /// <summary>
+    /// Returns whether an identity has the permission for every resource of the given kind whose name starts with the
+    /// prefix.
+    /// </summary>
     public bool May(Identity who, Permission permission, AccessKind kind, string prefix) => IsFree(who) || GrantsOf(who).Any(grant =>
         (grant.Permissions.Contains(permission) || (permission == Permission.Observe && grant.Permissions.Contains(Permission.Hold)))
         && Covers(grant, kind, prefix));
@@ -25,15 +28,15 @@ internal sealed class PlainPolicy(AccessPolicy policy)
         IsFree(who) || GrantsOf(who).Any(grant => grant.Permissions.Contains(permission));
 
     /// <summary>
-    /// Returns whether an identity can observe all names of all kinds, which also lets it see sessions and forced
-    /// releases.
+    /// Returns whether an identity can observe every resource of every kind. Such an identity can also see sessions and
+    /// forced releases.
     /// </summary>
     public bool MayObserveAll(Identity who) => IsFree(who) || Enum.GetValues<AccessKind>().All(kind =>
         GrantsOf(who).Any(grant => grant.Permissions.Contains(Permission.Observe) && Covers(grant, kind, "")));
 
     /// <summary>
-    /// Returns whether an identity can have a session. A named identity needs any grant, and an anonymous caller needs
-    /// hold or write permission.
+    /// Returns whether an identity is allowed to have a session. A named identity needs at least one permission. An
+    /// anonymous caller needs the hold or write permission.
     /// </summary>
     public bool MayHaveSession(Identity who) => IsFree(who) || (who.Name.Length > 0
         ? GrantsOf(who).Any()

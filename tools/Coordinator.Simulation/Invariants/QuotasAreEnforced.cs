@@ -5,8 +5,8 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that no entry takes an identity or prefix above the quota at its log position, and that no request is
-/// rejected for a quota that it would not exceed. Each replica's usage counts must match the actual usage.
+/// Checks that no log entry makes an identity or prefix exceed the quota that applies at that entry. A request must not
+/// be rejected for a quota that it would not exceed. Each replica's usage counts must match the actual usage.
 /// </summary>
 internal sealed class QuotasAreEnforced(RightsLedger rights, HoldingLedger holdings, ConfigLedger config, Happenings happenings) : Invariant
 {

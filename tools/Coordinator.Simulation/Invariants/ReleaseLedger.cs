@@ -4,9 +4,9 @@ using Coordinator.Simulation.Releases;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// A reference model of which settings rollouts were active for which instance labels at each revision. It uses none of
-/// the product's rollout code. The client that starts a rollout declares its changes and target, and only the rollout's
-/// state is read from the committed entries.
+/// A reference model that records the active settings rollouts for each instance label at each revision. The model does
+/// not use the product's rollout code. The client that starts a rollout declares the rollout's changes and target. Only
+/// the rollout's state is read from the committed entries.
 /// </summary>
 internal sealed class ReleaseLedger
 {

@@ -6,9 +6,9 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that each command that changes the configuration, and each end of a session with bound keys, creates exactly
-/// one revision. Nothing else creates one. All replicas agree on the revision, and a result reports the revision that
-/// its command created.
+/// Checks that exactly one revision is created when a command changes the configuration or a session with bound keys
+/// ends. No other event may create a revision. All replicas must agree on the revision, and each command's result must
+/// report the revision that the command created.
 /// </summary>
 internal sealed class RevisionsRiseByOne(CommittedLog log, ConfigLedger ledger) : Invariant
 {

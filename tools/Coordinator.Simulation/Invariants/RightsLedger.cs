@@ -12,7 +12,10 @@ internal sealed class RightsLedger
 
     private readonly List<(long Index, PlainPolicy Policy)> _policies = [];
 
-    /// <summary>The owners by session or lease ID, which is the index of the entry that created it.</summary>
+    /// <summary>
+    /// The owner of each session and lease, by ID. The ID is the index of the log entry that created the session or
+    /// lease.
+    /// </summary>
     private readonly SortedDictionary<long, Identity> _owners = [];
 
     public bool HasPolicy => _policies.Count > 0;

@@ -7,8 +7,8 @@ namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
 /// Checks that snapshots at the same index are identical on every replica, and that reading and rewriting a snapshot
-/// reproduces it. Each snapshot is serialized only after the replica has processed more input, to verify that later
-/// state changes do not affect it.
+/// gives the same snapshot. Serialization is delayed until the replica has processed more input, to verify that later
+/// state changes do not affect the snapshot.
 /// </summary>
 internal sealed class SnapshotsAgree : Invariant
 {

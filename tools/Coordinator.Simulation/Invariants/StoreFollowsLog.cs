@@ -5,8 +5,8 @@ using Coordinator.Simulation.Cluster;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that the keys that an entry changes match the reference model afterward. At the end, all keys must match on
-/// every replica.
+/// Checks that after each log entry, the changed keys match the reference model. At the end of the run, all keys must
+/// match on every replica.
 /// </summary>
 internal sealed class StoreFollowsLog(ConfigLedger ledger) : Invariant
 {

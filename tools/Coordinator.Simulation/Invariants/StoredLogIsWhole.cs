@@ -4,8 +4,8 @@ using Coordinator.Simulation.Storage;
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a stored log has no gaps and no decreasing terms, and that it covers at least the range from the
-/// snapshot to the commit index (safety rule 8). A peer can then always resume from it.
+/// Checks that a stored log has no gaps and no decreasing terms, and that the log covers at least the range from the
+/// snapshot to the commit index (safety rule 8). These conditions ensure that a peer can always restart from its log.
 /// </summary>
 internal sealed class StoredLogIsWhole : Invariant
 {

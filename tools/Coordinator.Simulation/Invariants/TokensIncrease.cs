@@ -1,9 +1,9 @@
 namespace Coordinator.Simulation.Invariants;
 
 /// <summary>
-/// Checks that a fencing token is the index of the granting entry, and that the token of an exclusive grant is greater
-/// than all earlier tokens. Grants from one entry share a token. A grant's token floor must be the lowest token that is
-/// still held, which can be its own (safety rule 18).
+/// Checks that a fencing token is the index of the log entry that made the grant, and that the token of an exclusive
+/// grant is greater than all earlier tokens. Grants from one entry share a token. A grant's token floor must be the
+/// lowest token among the current holders, including the new holder (safety rule 18).
 /// </summary>
 internal sealed class TokensIncrease : Invariant
 {

@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
-/// Models a configuration key as a register. Each change increases the version by one, starting from 0 for an absent
-/// key. It increases the revision by at least one, because other keys share the group's revision counter.
+/// Models a configuration key as a register. An absent key has version 0, and each change increases the version by one.
+/// A change can increase the revision by more than one, because all keys share the group's revision counter.
 /// </summary>
 internal sealed class ConfigModel : Model<ConfigInput, ConfigOutput, ConfigState>
 {

@@ -11,9 +11,9 @@ namespace Coordinator.Simulation.Linearizability;
 internal static class LinearizabilityChecker
 {
     /// <summary>
-    /// The default limit on search steps per key. It is about fifty times what the hardest of the published test
-    /// histories needs. Each step stores one set of ordered operations and one state, so the search uses at most a few
-    /// hundred megabytes.
+    /// The default limit on search steps per key. The limit is about fifty times the number of steps that the hardest
+    /// published test history needs. Each step stores one set of ordered operations and one state, so the search uses
+    /// at most a few hundred megabytes.
     /// </summary>
     public const long StepsMaxDefault = 2_000_000;
 

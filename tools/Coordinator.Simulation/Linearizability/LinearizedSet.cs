@@ -2,11 +2,13 @@ using System.Numerics;
 
 namespace Coordinator.Simulation.Linearizability;
 
-/// <summary>A bit set of the operations on one key that the search has already placed in the linear order.</summary>
+/// <summary>
+/// A bit set that records which operations on one key the search has already placed in the linear order.
+/// </summary>
 /// <remarks>
-/// In the bits for operations with known outcomes, all words below <c>firstOpen</c> are full and all words from
-/// <c>end</c> on are empty. A <see cref="Fingerprint"/> stores only the words in between, so its size depends on the
-/// number of clients and not on the history's length.
+/// For operations with known outcomes, all bits are set in the words below <c>firstOpen</c>, and no bits are set in the
+/// words from <c>end</c> on. A <see cref="Fingerprint"/> stores only the words in between. Its size therefore depends
+/// on the number of clients and not on the history's length.
 /// </remarks>
 internal sealed class LinearizedSet
 {

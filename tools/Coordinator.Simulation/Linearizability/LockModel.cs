@@ -106,7 +106,7 @@ internal sealed class LockModel : Model<LockInput, LockOutput, LockState>
 
     private static bool EndSession(LockState state, LockInput.EndSession end, LockOutput? output, out LockState next)
     {
-        // If it is unknown whether the session ended, apply the end only when it frees the lock. In other cases, it
+        // If the outcome is unknown, treat the session as ended only if it holds the lock. Ending any other session
         // cannot help to explain the history.
         next = output is not null || state.IsHeldBy(end.Session) ? state.End(end.Session) : state;
         return output is null or LockOutput.Ended ? true : throw NoResponse(end, output);

@@ -35,10 +35,10 @@ internal abstract record LockInput
 
     public sealed record Look(string Name) : LockInput;
 
-    /// <summary>The end of a session, which permanently releases all of its locks.</summary>
+    /// <summary>The end of a session, which permanently releases all of the session's locks.</summary>
     /// <remarks>
-    /// A possible expiration is recorded with an unknown outcome. It is invoked at the earliest possible time, which is
-    /// one TTL after the last acknowledged keep-alive was sent.
+    /// A possible expiration is recorded as an operation with an unknown outcome. Its invocation time is the earliest
+    /// time at which the session could expire: one TTL after the last acknowledged keep-alive was sent.
     /// </remarks>
     /// <param name="Name">
     /// The lock in whose history the end is recorded, or <see langword="null"/> for all locks.
@@ -61,8 +61,8 @@ internal abstract record LockOutput
     public sealed record Granted(long Token) : LockOutput;
 
     /// <summary>
-    /// The request failed because the lock was held, either immediately for a request without a wait or when its wait
-    /// timed out.
+    /// The acquire request failed because the lock was held. A request without a wait fails immediately, and a waiting
+    /// request fails at its timeout.
     /// </summary>
     public sealed record NotAcquired : LockOutput;
 

@@ -2,10 +2,10 @@ namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>The result of the linearizability check for one key.</summary>
 /// <remarks>
-/// If the key is linearizable, <see cref="Order"/> is a legal order of its operations, including any operations with
-/// unknown outcomes that the order needs. Otherwise, it is the order of the longest linearizable prefix.
-/// <see cref="Stuck"/> then lists the other operations that are running at the end of that prefix, starting with the
-/// one that had to return next.
+/// If the key is linearizable, <see cref="Order"/> is a legal order of the key's operations. It includes operations
+/// with unknown outcomes only where they are needed. If the key is not linearizable, the order covers only the longest
+/// linearizable prefix of the history. <see cref="Stuck"/> then lists the operations that are still running at the end
+/// of that prefix, starting with the operation that returns first.
 /// </remarks>
 internal sealed record PartitionResult(
     string Key, Verdict Verdict, int Operations, long Steps,

@@ -105,8 +105,8 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
     }
 
     /// <summary>
-    /// Returns whether placing an operation with an unknown outcome is pointless. That is the case if the resulting
-    /// state allows nothing new, compared with any state since the last operation with a known outcome.
+    /// Returns whether the search can skip an operation with an unknown outcome because its resulting state permits no
+    /// new operations. The resulting state is compared with each state since the last operation with a known outcome.
     /// </summary>
     private bool IsNeedless(TState state)
     {
@@ -152,15 +152,16 @@ internal sealed class PartitionSearch<TInput, TOutput, TState>
         {
             if (unknown[i].Invocation > known[urgent].Return)
                 break;
-            // If several operations with unknown outcomes have equal inputs, try only the earliest one that is not
-            // placed yet. It fits wherever a later one does.
+            // If several operations with unknown outcomes have equal inputs, try only the earliest unplaced operation.
+            // The earliest operation can be placed wherever a later one could.
             if (!placed.ContainsUnknown(i) && (twinBefore[i] < 0 || placed.ContainsUnknown(twinBefore[i])))
                 return new Candidate(true, i);
         }
         return null;
     }
 
-    // Tracks the furthest return that the search has reached. The history before it is the longest linearizable prefix.
+    // Records the latest return event that the search has reached. The history before that event is the longest
+    // linearizable prefix.
     private void NoteProgress(int mustReturn)
     {
         if (mustReturn <= furthest)

@@ -2,7 +2,7 @@ namespace Coordinator.Simulation.Linearizability;
 
 /// <summary>
 /// Orders operations by rank (the revision or token in their results), and tracks the lowest rank that the search has
-/// not placed yet. <c>next</c> is always the first position in rank order whose operation has not been added.
+/// not placed yet. <c>next</c> always points to the lowest-ranked operation that has not been placed.
 /// </summary>
 internal sealed class RankOrder
 {

@@ -51,8 +51,8 @@ internal sealed class Timeline
     }
 
     /// <summary>
-    /// Returns the next operation after <paramref name="operation"/> that was invoked before the first return, or -1 if
-    /// there is none. Pass -1 to start at the beginning.
+    /// Returns the next operation after <paramref name="operation"/> that was invoked before the earliest remaining
+    /// return event, or -1 if there is none. Pass -1 to start at the beginning.
     /// </summary>
     public int NextOpen(int operation)
     {

@@ -3,9 +3,9 @@ using Coordinator.Simulation.Engine;
 namespace Coordinator.Simulation.Network;
 
 /// <summary>
-/// Delivers messages between network nodes (places), which are numbered from 0 with peers before clients. It can lose,
-/// duplicate, delay and reorder messages. It can also cut a link in one direction, which drops its messages, or clog
-/// it, which holds them back. It never invents or modifies a message.
+/// Delivers messages between network nodes (places). Nodes are numbered from 0, with peers before clients. The network
+/// can lose, duplicate, delay and reorder messages, but never invents or modifies a message. One direction of a link
+/// can also be "cut", which drops its messages, or "clogged", which delays them.
 /// </summary>
 internal sealed class SimulatedNetwork(int places, EventQueue events, Prng random, Happenings happenings)
 {
@@ -72,8 +72,8 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
     }
 
     /// <summary>
-    /// Sends a message on a stream, where it arrives once and in order unless the stream breaks. The link's cuts and
-    /// clogs apply.
+    /// Sends a message on a stream. The message arrives once and in order unless the stream breaks. Injected link
+    /// faults that drop or delay messages also affect the stream.
     /// </summary>
     public void SendInOrder(int from, int to, ref long lastArrivalUs, Action deliver, Action broken)
     {
@@ -84,7 +84,7 @@ internal sealed class SimulatedNetwork(int places, EventQueue events, Prng rando
         if (random.Chance(Faults.StragglerChance))
             delayUs += random.Skewed(0, Faults.StragglerMaxUs);
         bool breaks = isLost && random.Chance(0.2);
-        // Deliver a connection failure in order with the data, so that nothing that was sent after it arrives.
+        // Deliver a connection failure in order with the data, so that data sent after the failure never arrives.
         lastArrivalUs = Math.Max(Math.Max(lastArrivalUs + 1, events.NowUs + delayUs), _cloggedUntilUs[link]);
         events.At(lastArrivalUs, () =>
         {

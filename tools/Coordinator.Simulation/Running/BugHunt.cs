@@ -29,12 +29,12 @@ internal static class BugHunt
     }
 
     /// <summary>
-    /// Searches for a seed that exposes a planted bug. It tries the known seed first, and then the other seeds of the
-    /// same range. This method must run in the assembly load context that contains the bug.
+    /// Searches for a seed that exposes a planted bug. The method tries the known seed first, and then the other seeds
+    /// of the same range. It must run in the assembly load context that contains the bug.
     /// </summary>
     /// <returns>
-    /// The first seed that exposes the bug, and the invariant that detected it. If no seed does, a
-    /// <see langword="null"/> seed and the names of any other invariants that were violated.
+    /// The first seed that exposes the bug, and the invariant that detected the bug. If no seed exposes the bug, the
+    /// result has a <see langword="null"/> seed and the names of any other invariants that were violated.
     /// </returns>
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {

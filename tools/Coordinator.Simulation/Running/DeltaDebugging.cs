@@ -1,8 +1,8 @@
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Implements Zeller and Hildebrandt's ddmin algorithm, which finds a subset of a failing list that still fails and
-/// from which no single item can be removed.
+/// Implements Zeller and Hildebrandt's ddmin algorithm, which shrinks a list of items that causes a failure. The result
+/// still causes the failure, but would not if any single item were removed.
 /// </summary>
 internal static class DeltaDebugging
 {

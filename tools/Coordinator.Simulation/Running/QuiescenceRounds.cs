@@ -7,11 +7,11 @@ using Coordinator.Simulation.Network;
 namespace Coordinator.Simulation.Running;
 
 /// <summary>
-/// Tests that an idle group stops its timers (quiesces) and resumes correctly, after all faults have been healed. In
-/// each round, the group quiesces, is woken in one of several ways, and must serve requests again.
+/// Tests that an idle group stops its timers (quiesces) and later resumes correctly. The test runs after all faults
+/// have been healed. In each round, the group quiesces, is woken in one of several ways, and must serve requests again.
 /// </summary>
 /// <remarks>
-/// This is a separate phase because nothing requires the group to quiesce while the clients are active.
+/// This is a separate phase because the group is not required to quiesce while the clients are active.
 /// </remarks>
 internal sealed class QuiescenceRounds(World world, Prng random)
 {

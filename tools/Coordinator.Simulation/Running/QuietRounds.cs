@@ -27,8 +27,8 @@ internal sealed class QuietRounds(World world, Prng random)
     private long ElectionTimeoutUs => world.Scenario.Options.ElectionTimeoutUs;
 
     /// <summary>
-    /// Gets the TTL of the test sessions. It is long enough that the sessions would visibly fail to expire if each
-    /// leader change lost log time.
+    /// Gets the TTL of the test sessions. The TTL spans several leader changes. If each leader change lost log time,
+    /// the sessions would therefore expire noticeably late.
     /// </summary>
     private long TtlUs => 20 * ElectionTimeoutUs;
 
@@ -60,8 +60,8 @@ internal sealed class QuietRounds(World world, Prng random)
         long endUs = Events.NowUs + TtlUs;
         while (!Events.RunUntil(Events.NowUs + (TtlUs / MovesPerTtl), IsNothingDue))
         {
-            // Allow for the log time that each leader change can lose: a little for a transfer, and an election for
-            // a crash.
+            // Extend the deadline by the log time that a leader change can lose. A transfer loses only a little time,
+            // and a crash loses the duration of an election.
             endUs += crashes ? 3 * ElectionTimeoutUs : ElectionTimeoutUs / 10;
             if (Events.NowUs > endUs)
                 throw new InvariantViolation("overdue sessions expire", $"a session with a TTL of {TtlUs} µs did not expire: {SimulationRun.Describe(world)}");
@@ -72,10 +72,14 @@ internal sealed class QuietRounds(World world, Prng random)
         }
     }
 
-    /// <summary>Tests that a leader does not continue from a clock reading that a later leader has missed.</summary>
+    /// <summary>
+    /// Tests that a new leader discards its reading of an earlier leader's clock if an intermediate leader never saw
+    /// that reading.
+    /// </summary>
     /// <remarks>
     /// The method partitions a voter that has the latest reading of the leader's clock. It then restarts all other
-    /// members, which resume from the last timestamp in the log. Finally, it makes the partitioned voter the leader.
+    /// members, which resume from the last timestamp in the log. Finally, the method makes the partitioned voter the
+    /// leader.
     /// </remarks>
     private void MissReading()
     {

@@ -5,9 +5,7 @@ using Coordinator.Simulation.Network;
 
 namespace Coordinator.Simulation.Running;
 
-/// <summary>
-/// Selects which faults and clients of a seed's run are kept when a failing run is reduced to a smaller one.
-/// </summary>
+/// <summary>Selects the faults and clients to keep when a failing simulation run is reduced to a smaller run.</summary>
 /// <remarks>
 /// The remaining faults and clients make the same random choices as in the full run, as long as they encounter the same
 /// state.
@@ -23,12 +21,14 @@ internal sealed record Reduction
     public IReadOnlyList<int>? Clients { get; init; }
 
     /// <summary>
-    /// Gets the virtual time at which the cluster is healed, if that is earlier than the time that the seed selects.
+    /// Gets the virtual time at which all faults end. The value applies only if it is earlier than the end time that
+    /// the seed selects.
     /// </summary>
     public long? UntilMs { get; init; }
 
     /// <summary>
-    /// Gets a value indicating whether the network drops, duplicates and delays no messages between faults.
+    /// Gets a value indicating whether the network is reliable outside the planned faults. A reliable network does not
+    /// drop, duplicate or delay messages.
     /// </summary>
     public bool IsCalm { get; init; }
 

@@ -10,8 +10,8 @@ namespace Coordinator.Simulation.Running;
 internal static class SeedRunner
 {
     /// <summary>
-    /// The number of seeds from which full coverage is required. In a run of at least this many seeds, a fault kind or
-    /// coverage event that never occurred counts as a failure.
+    /// The minimum number of seeds for which full coverage is required. A run with at least this many seeds fails if
+    /// any fault kind or coverage event never occurred.
     /// </summary>
     public const long SeedsForAllHappenings = 300;
 

@@ -9,7 +9,7 @@ namespace Coordinator.Simulation.Running;
 /// Searches for a smaller run of a failing seed, with fewer faults, fewer clients, a reliable network or a shorter
 /// duration.
 /// </summary>
-/// <remarks>Invariant: every accepted smaller run violates the same invariant as the seed's full run.</remarks>
+/// <remarks>A smaller run is accepted only if it violates the same invariant as the seed's full run.</remarks>
 internal sealed class Shrinker(ulong seed, PlantedBug bug, long maxRuns)
 {
     /// <summary>The smallest reduction in duration that is worth another run.</summary>

@@ -70,7 +70,7 @@ internal static class SimulationRun
         }
         catch (Exception) when (bug.IsJudgedByHistoriesAlone)
         {
-            // The run failed for an internal reason, but this bug must be detected from the client histories alone.
+            // An internal check failed the run, but this planted bug must be detected from the client histories alone.
             // Check the histories that the clients have observed so far.
             world.Invariants.AtEnd(world);
             throw;
@@ -128,8 +128,8 @@ internal static class SimulationRun
     }
 
     /// <summary>
-    /// The longest TTL plus the longest wait timeout of a client. Everything that the clients leave behind expires
-    /// within this time.
+    /// The longest TTL plus the longest wait timeout of a client. All sessions, leases and waiting requests that the
+    /// clients abandon expire within this time.
     /// </summary>
     private const long RestUs = 60_000_000;
 

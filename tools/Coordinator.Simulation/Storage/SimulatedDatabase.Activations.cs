@@ -19,7 +19,8 @@ internal sealed partial class SimulatedDatabase
             reply =>
             {
                 void Execute() => TakeBack(key, epoch, acknowledgedWriteSeq, mark, earlier, reply);
-                // An UPDATE waits for the row lock only if the last committed version of the row matches.
+                // An UPDATE waits for the row lock only if the last committed version of the row matches the WHERE
+                // clause.
                 if (Find(key) is { } row && !(IsMine(row, epoch, earlier) && row.WriteSeq >= acknowledgedWriteSeq))
                     Execute();
                 else
@@ -93,7 +94,8 @@ internal sealed partial class SimulatedDatabase
     }
 
     /// <summary>
-    /// Models a matching UPDATE, which waits for the row lock and then checks the latest version of the row again.
+    /// Models an UPDATE whose WHERE clause matches the row. The UPDATE waits for the row lock and then checks the
+    /// latest version of the row again.
     /// </summary>
     private void WhenUnlocked(PeerKey key, Action execute, Action<ActivationResponse> reply)
     {

@@ -19,7 +19,7 @@ internal sealed partial class SimulatedDatabase
         if (WriteRules.Problem(write) is { } problem)
             throw new InvariantViolation("well-formed writes", $"write {write.WriteSeq} of peer {write.Key}: {problem}");
         if (Plants.AcknowledgesEarly)
-            Response(response, WriteOutcome.Committed, 0);
+            Respond(response, WriteOutcome.Committed, 0);
         bool losesTailReplacement = ReplacesTail(write) && random.Chance(Faults.TailReplacementLostChance);
         WriteFate fate = !IsUp ? WriteFate.Failed : losesTailReplacement ? WriteFate.UnknownNotExecuted : DrawFate();
         long sentDelay = losesTailReplacement ? random.Between(50_000, 2_000_000) : Delay();
@@ -30,24 +30,24 @@ internal sealed partial class SimulatedDatabase
         {
             case WriteFate.Failed:
                 happenings.Count(Happening.WriteFailed);
-                Response(response, WriteOutcome.Failed, sentDelay);
+                Respond(response, WriteOutcome.Failed, sentDelay);
                 break;
             case WriteFate.UnknownNotExecuted:
                 happenings.Count(Happening.WriteUnknownNotExecuted);
-                Response(response, WriteOutcome.Unknown, sentDelay);
+                Respond(response, WriteOutcome.Unknown, sentDelay);
                 break;
             case WriteFate.UnknownLate:
                 happenings.Count(Happening.WriteUnknownLate);
-                Response(response, WriteOutcome.Unknown, sentDelay);
+                Respond(response, WriteOutcome.Unknown, sentDelay);
                 // The write stays in a server buffer and executes after its client has given up.
                 Later(sentDelay + random.Skewed(Faults.LateMinUs, Faults.LateMaxUs), () => Begin(write, generation, LateOutcome));
                 break;
             case WriteFate.UnknownExecuted:
                 happenings.Count(Happening.WriteUnknownExecuted);
-                Later(sentDelay, () => Begin(write, generation, _ => Response(response, WriteOutcome.Unknown, Delay())));
+                Later(sentDelay, () => Begin(write, generation, _ => Respond(response, WriteOutcome.Unknown, Delay())));
                 break;
             default:
-                Later(sentDelay, () => Begin(write, generation, outcome => Response(response, outcome, Delay())));
+                Later(sentDelay, () => Begin(write, generation, outcome => Respond(response, outcome, Delay())));
                 break;
         }
     }
@@ -137,7 +137,7 @@ internal sealed partial class SimulatedDatabase
         ? row.Epoch == write.Epoch
         : RowFence.Admits(row, write);
 
-    private void Response(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
+    private void Respond(Action<WriteOutcome> response, WriteOutcome outcome, long delayUs)
     {
         WriteOutcome reported = Plants.UnknownIsCommitted && outcome == WriteOutcome.Unknown ? WriteOutcome.Committed : outcome;
         Later(delayUs, () => response(reported));

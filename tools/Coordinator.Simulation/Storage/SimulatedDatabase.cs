@@ -21,7 +21,8 @@ internal sealed partial class SimulatedDatabase(
     private long _stalledUntilUs;
 
     /// <summary>
-    /// A counter that is incremented by each outage. Requests that were in flight at that time never execute.
+    /// A counter that is incremented by each database outage. Requests that are in flight when an outage begins never
+    /// execute.
     /// </summary>
     private long _generation;
 
@@ -41,8 +42,8 @@ internal sealed partial class SimulatedDatabase(
     public Action<SimulatedRow, PeerWrite>? Landing { get; set; }
 
     /// <summary>
-    /// Gets or sets the callback that is invoked when a write of the current activation is rejected because of its
-    /// content. It also receives the row.
+    /// Gets or sets the callback that is invoked when the database rejects a write from the current activation because
+    /// the write's content is invalid. The callback receives the peer's row and the write.
     /// </summary>
     public Action<SimulatedRow, PeerWrite>? Rejecting { get; set; }
 

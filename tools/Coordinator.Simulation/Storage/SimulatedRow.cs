@@ -3,12 +3,14 @@ using Coordinator.Replica.Storage;
 
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>The stored data of one peer, together with the database's own state for that row.</summary>
+/// <summary>
+/// The stored data of one peer, together with simulated database state for the peer's row, such as the row lock.
+/// </summary>
 internal sealed class SimulatedRow : MemoryRow
 {
     /// <summary>
-    /// Gets or sets the unique value of the attempt that last activated the row. A peer that received no response uses
-    /// it to distinguish its own successful attempt from a takeover by another activation.
+    /// Gets or sets the unique ID of the activation attempt that last updated the row. A peer that received no response
+    /// uses this ID to distinguish its own successful attempt from a takeover by another activation.
     /// </summary>
     public long ActivationMark { get; set; }
 

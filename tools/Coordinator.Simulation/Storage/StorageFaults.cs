@@ -18,7 +18,9 @@ internal sealed record StorageFaults
 
     public double UnknownExecutedChance { get; init; }
 
-    /// <summary>Gets the probability that a write is reported as unknown and executes afterward.</summary>
+    /// <summary>
+    /// Gets the probability that a write is reported as having an unknown outcome and then executes later.
+    /// </summary>
     public double UnknownLateChance { get; init; }
 
     public long LateMinUs { get; init; } = 1;
@@ -31,14 +33,14 @@ internal sealed record StorageFaults
     public long CommitMaxUs { get; init; } = 600;
 
     /// <summary>
-    /// Gets the probability that a write that replaces a conflicting log tail does not execute and is reported as
-    /// unknown after a delay.
+    /// Gets the probability of losing a write that replaces conflicting entries at the end of the log. The lost write
+    /// does not execute, and its outcome is reported as unknown after a delay.
     /// </summary>
     public double TailReplacementLostChance { get; init; }
 
     /// <summary>Gets the probability that the response to an activation, epoch read or chunk write is lost.</summary>
     public double ResponseLostChance { get; init; }
 
-    /// <summary>Gets the probability that a request whose response is lost was executed.</summary>
+    /// <summary>Gets the probability that the database executed a request, given that the response was lost.</summary>
     public double LostExecutedChance { get; init; } = 0.5;
 }

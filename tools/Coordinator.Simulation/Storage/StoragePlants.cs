@@ -1,6 +1,8 @@
 namespace Coordinator.Simulation.Storage;
 
-/// <summary>The bugs that can be planted in the storage model to prove that the invariants detect them.</summary>
+/// <summary>
+/// The bugs that can be deliberately injected into the storage model to prove that the invariant checks detect them.
+/// </summary>
 internal sealed record StoragePlants
 {
     public static readonly StoragePlants None = new();
@@ -27,8 +29,8 @@ internal sealed record StoragePlants
     public bool FenceWithoutWriteSeq { get; init; }
 
     /// <summary>
-    /// Gets a value indicating whether to plant the bug that entries are inserted even if the update matched no row, as
-    /// with a pipelined UPDATE, INSERT and COMMIT (violates safety rule 3).
+    /// Gets a value indicating whether to inject a bug that inserts log entries even if the UPDATE matched no row
+    /// (violates safety rule 3). Pipelining the UPDATE, INSERT and COMMIT statements would have this effect.
     /// </summary>
     public bool InsertsWithoutUpdate { get; init; }
 
@@ -63,8 +65,8 @@ internal sealed record StoragePlants
     public bool AcknowledgesEarly { get; init; }
 
     /// <summary>
-    /// Gets a value indicating whether to plant the bug that a write with an unknown outcome is reported as committed.
-    /// PostgreSQL does this when the wait for a synchronous standby is canceled (see safety rule 7).
+    /// Gets a value indicating whether to inject a bug that reports a write with an unknown outcome as committed.
+    /// PostgreSQL reports a commit in this way when the wait for a synchronous standby is canceled (see safety rule 7).
     /// </summary>
     public bool UnknownIsCommitted { get; init; }
 

@@ -187,15 +187,15 @@ public sealed class SiloWarningChecksTests : IDisposable
         Assert.Equal("SecretKeyMissing", Assert.Single(warnings.All).Code);
         Assert.Equal(1, _events[SecretKeyMissing]);
 
-        // There is no warning if the silo also has the other silo's key, as it does when a new key is configured
-        // everywhere before it is used.
+        // There is no warning if the silo also has the other silo's key. This is the case during key rotation, when the
+        // new key is configured on all silos before any silo uses it.
         await using SiloWarningChecks knowing = new([], null, warnings, log, _time) { SecretKeys = [6, 7], Host = new HostOf(group) };
         knowing.Check();
         Assert.Empty(warnings.All);
     }
 
     [Fact]
-    public async Task The_warning_about_the_grace_period_after_a_restore_appears_as_soon_as_the_silo_starts_serving()
+    public async Task The_restore_grace_period_warning_appears_as_soon_as_the_silo_starts_serving()
     {
         HttpMemoryGateway group = new() { HeldBackUntil = DateTimeOffset.UtcNow.AddDays(1) };
         using EventLog log = new(_events);
@@ -221,7 +221,7 @@ public sealed class SiloWarningChecksTests : IDisposable
     }
 
     [Fact]
-    public async Task Warnings_about_deadlocks_and_long_waits_are_shared_with_other_silos_and_cleared_when_the_waits_end()
+    public async Task Deadlock_and_long_wait_warnings_are_shown_until_the_waits_end()
     {
         LongWaits? waits = null;
         await using StateGateway group = new() { LongWaits = () => waits };

@@ -35,7 +35,7 @@ public sealed class ClusterOptionsReaderTests
     }
 
     [Fact]
-    public void Cluster_name_and_silo_ids_are_kept_verbatim_and_invisible_characters_in_them_are_reported()
+    public void Invisible_characters_in_the_cluster_name_are_kept_but_reported()
     {
         CoordinatorOptions options = Read([.. Good, ("Cluster:Name", "production\r"), ("Cluster:SiloId", "b\r")]);
         Assert.Equal(("production\r", "b"), (options.Cluster!.Name, options.Cluster.SiloId));

@@ -6,8 +6,8 @@ using Microsoft.Extensions.Configuration;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests option values that contain common typing variations, or stray characters such as the line endings of Windows
-/// files and the quotes of shells.
+/// Tests option values that contain common typing variations or stray characters, such as Windows line endings and
+/// shell quotes.
 /// </summary>
 public sealed class TypedValuesTests : IDisposable
 {
@@ -34,7 +34,7 @@ public sealed class TypedValuesTests : IDisposable
     }
 
     [Fact]
-    public void An_existing_data_folder_whose_name_has_a_stray_character_is_still_used_and_reported()
+    public void An_existing_data_folder_is_still_used_if_its_name_has_a_stray_character()
     {
         string made = Path.Combine(_folder, "data\r");
         Assert.Empty(Read(("DataFolder", made)).Notes);

@@ -75,8 +75,8 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
     {
         if (!IsEnabled || who.IsOperator)
             return true;
-        // Permission to write settings includes permission to roll them out. A rollout key is therefore checked as the
-        // settings key that it refers to.
+        // Permission to write settings includes permission to roll out those settings. For a key that stores rollout
+        // data, check the permission on the corresponding settings key.
         if (kind == AccessKind.Config && (featureLevel?.Invoke() ?? FeatureLevels.Known) >= FeatureLevels.Releases)
             prefix = ReleaseNames.SettingsOf(prefix);
         foreach (AccessGrant grant in who.GrantsOf(Index))
@@ -111,9 +111,9 @@ internal sealed class AccessControl(bool operatorsAdminister = false, Func<int>?
             && grant.Prefix.Length == 0 && (grant.Kinds.Count == 0 || grant.Kinds.Contains(kind))));
 
     /// <summary>
-    /// Returns whether a principal can create a session, which the client needs for everything except plain reads. An
-    /// anonymous caller needs hold or write permission, because anonymous readers could otherwise exhaust the session
-    /// limit.
+    /// Returns whether a principal is allowed to create a session. A client needs a session for everything except plain
+    /// reads. An anonymous caller must have the <c>Hold</c> or <c>Write</c> permission, because anonymous readers could
+    /// otherwise exhaust the session limit.
     /// </summary>
     public bool MayHaveSession(Principal who) => !IsEnabled || who.IsOperator || (who.Name.Length > 0 && who.GrantsOf(Index).Count > 0)
         || AllowsSomewhere(who, Permission.Hold) || AllowsSomewhere(who, Permission.Write);

@@ -7,7 +7,7 @@ namespace Coordinator.Replica.State;
 /// </summary>
 internal static class AccessQueries
 {
-    public static ErrorCode Response(CoordinationState state, Query query, long nowUs, QueryAnswer response)
+    public static ErrorCode Respond(CoordinationState state, Query query, long nowUs, QueryAnswer response)
     {
         switch (query.QueryCase)
         {
@@ -29,7 +29,7 @@ internal static class AccessQueries
                 ListAudit(state, query.ListAudit, nowUs, response);
                 break;
             case Query.QueryOneofCase.ListQuotas:
-                QuotaQueries.Response(state, query, response);
+                QuotaQueries.Respond(state, query, response);
                 break;
         }
         return ErrorCode.Ok;

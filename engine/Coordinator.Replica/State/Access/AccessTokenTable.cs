@@ -41,8 +41,8 @@ internal sealed class AccessTokenTable
         long forgettableMs = create.CreatedUnixMs - KeptAfterEndMs;
         if (context.Level < FeatureLevels.HoldsApart)
             Forget(forgettableMs);
-        // Expiration is judged by the clock of the silo that creates the new token, and that clock may be wrong.
-        // Therefore, remove an expired token only when the table is full, and remove only one.
+        // The silo that creates the new token uses its own clock to decide which tokens have expired, and that clock
+        // may be wrong. Therefore, remove an expired token only when the table is full, and remove only one token.
         else if (_byId.Count >= MaxTokens && FindFirstEnded(forgettableMs) is { } ended)
             Remove(ended);
         if (_byId.Count >= MaxTokens)

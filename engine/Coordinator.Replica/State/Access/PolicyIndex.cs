@@ -5,8 +5,8 @@ namespace Coordinator.Replica.State;
 
 /// <summary>Indexes an access policy by identity and user group. The indexed policy must never be modified.</summary>
 /// <remarks>
-/// Applying a policy change looks up the owner of every session within one log entry. The cost of a lookup therefore
-/// must not depend on how many other identities the policy lists.
+/// When a policy change is applied, the owners of all sessions are looked up while one log entry is processed. The cost
+/// of a lookup therefore must not depend on how many other identities the policy lists.
 /// </remarks>
 internal sealed class PolicyIndex
 {

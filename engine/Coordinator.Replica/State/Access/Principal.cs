@@ -34,12 +34,13 @@ internal sealed class Principal(string name, IReadOnlyList<string> groups, bool 
     }
 
     /// <summary>
-    /// Returns the new owner of a session or lease that this principal owns, after <paramref name="who"/> has used it.
+    /// Returns the principal that owns a session or lease after <paramref name="who"/> has used it. This principal is
+    /// the current owner.
     /// </summary>
     /// <remarks>
-    /// If <paramref name="who"/> has the same name, it becomes the owner, which updates the owner's groups. If the
-    /// current owner is anonymous, any caller except an operator becomes the owner. Otherwise, the owner does not
-    /// change.
+    /// If <paramref name="who"/> has the same name as the current owner, <paramref name="who"/> becomes the owner, so
+    /// that the owner's user groups stay up to date. If the current owner is anonymous, any caller except an operator
+    /// becomes the owner. Otherwise, the owner does not change.
     /// </remarks>
     public Principal AfterUseBy(Principal who) => who.Name == name || (name.Length == 0 && !who.IsOperator) ? who : this;
 

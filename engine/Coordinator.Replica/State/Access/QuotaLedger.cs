@@ -139,8 +139,8 @@ internal sealed class QuotaLedger
         ExceededQuota? exceeded = null;
         for (int i = 0; i < after.Length && exceeded is null; i++)
         {
-            // Only an increase can exceed a quota. An owner that is above a recently lowered quota can still reduce its
-            // usage.
+            // Only an increase in usage can exceed a quota. If a quota was lowered below an owner's current usage, the
+            // owner can still reduce the usage.
             (QuotaCount use, QuotaKind kind, _) = _steps[i];
             if (after[i] > use[kind] && (use.Limits ?? owner.LimitsOf(_index))[kind] is { } limit && after[i] > limit)
                 exceeded = Describe(use, kind, limit);
@@ -178,8 +178,8 @@ internal sealed class QuotaLedger
     }
 
     /// <summary>
-    /// Returns the name of the identity whose quota an owner's usage counts against, or <see langword="null"/> for an
-    /// operator, which has no quotas.
+    /// Returns the identity name under which an owner's quota usage is counted. Returns <see langword="null"/> for an
+    /// operator, because operators have no quotas.
     /// </summary>
     private static string? IdentityOf(Principal owner) => owner.IsOperator ? null : owner.Name;
 

@@ -4,8 +4,9 @@ namespace Coordinator.Replica.State;
 
 /// <summary>The quota limits of an identity or a name prefix.</summary>
 /// <remarks>
-/// For each kind, a quota that names the identity takes precedence over the quotas of its groups, which take precedence
-/// over the quotas for all callers. Among quotas of equal precedence, the highest limit applies.
+/// For each kind of quota, the most specific quota applies. A quota for the identity itself comes first, then the
+/// quotas of the identity's user groups, and then the quotas for all callers. Among equally specific quotas, the
+/// highest limit applies.
 /// </remarks>
 internal sealed class QuotaLimits
 {
@@ -37,8 +38,7 @@ internal sealed class QuotaLimits
     }
 
     /// <summary>
-    /// Takes the highest limit of each kind from <paramref name="quotas"/>, but only for the kinds that do not have a
-    /// limit yet.
+    /// For each kind of quota that has no limit yet, sets the limit to the highest value in <paramref name="quotas"/>.
     /// </summary>
     private void Take(IEnumerable<AccessQuota> quotas)
     {

@@ -7,7 +7,7 @@ internal static class QuotaQueries
 {
     private static readonly AccessKind[] Kinds = Enum.GetValues<AccessKind>();
 
-    public static void Response(CoordinationState state, Query query, QueryAnswer response)
+    public static void Respond(CoordinationState state, Query query, QueryAnswer response)
     {
         ListQuotas list = query.ListQuotas;
         response.QuotasEnforced = state.Access.IsEnabled;
@@ -28,8 +28,8 @@ internal static class QuotaQueries
 
     private static void ListIdentities(CoordinationState state, ListQuotas list, QueryAnswer response)
     {
-        // An identity's limits depend on its user groups, which the replicated state knows only from the identity's
-        // sessions.
+        // An identity's quota limits depend on its user groups. The replicated state stores those groups only in the
+        // identity's sessions.
         var owners = new Dictionary<string, Principal>(StringComparer.Ordinal);
         foreach (Session session in state.Sessions.ById.All())
             owners[session.Owner.Name] = session.Owner;
@@ -53,8 +53,8 @@ internal static class QuotaQueries
     }
 
     /// <summary>
-    /// Returns whether a caller is allowed to write or hold all names that start with a prefix. Such a caller is also
-    /// allowed to see the quota usage of that prefix.
+    /// Returns whether a caller has permission to write or acquire every name that starts with a prefix. Such a caller
+    /// is also allowed to see the quota usage of that prefix.
     /// </summary>
     private static bool IsOwn(AccessControl access, Principal who, string prefix) =>
         Array.Exists(Kinds, kind => access.Allows(who, Permission.Write, kind, prefix) || access.Allows(who, Permission.Hold, kind, prefix));

@@ -22,9 +22,9 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     public ConfigRecord? After { get; } = after;
 
     /// <summary>
-    /// The running sum of the hashes of all changes in the local history, up to and including this one. The difference
-    /// between two such sums is the hash of the changes in between, so updating the history's hash after a compaction
-    /// takes only one subtraction.
+    /// The running sum of the hashes of all changes in the local history, up to and including this change. The
+    /// difference between two such sums is the hash of the changes in between. After a compaction, one subtraction is
+    /// therefore enough to update the hash of the history.
     /// </summary>
     public ulong HashThrough { get; set; }
 
@@ -32,8 +32,8 @@ internal sealed class ConfigChange(string key, long revision, long logTimeUs, lo
     public long BytesThrough { get; set; }
 
     /// <summary>
-    /// The number of bytes that this change adds to the history, which is the size of the key and of the replaced value
-    /// and content type.
+    /// The number of bytes that this change adds to the history. It is the total size of the key, the previous value
+    /// and the previous content type.
     /// </summary>
     public long Bytes => Key.Length + (Before is null ? 0 : Before.ValueSpan.Length + Before.ContentType.Length);
 

@@ -121,7 +121,7 @@ internal sealed class ConfigCommands(ConfigStore store)
         return new OperationResult(ErrorCode.Ok, Outcome.Done, Revision: store.Revision);
     }
 
-    // A null argument means no expectation. A missing key has version 0 and revision 0.
+    // A null argument means that the version or revision is not checked. A missing key has version 0 and revision 0.
     private static bool IsAsExpected(ConfigRecord? record, long? version, long? modifyRevision) =>
         (version ?? record?.Version ?? 0) == (record?.Version ?? 0)
         && (modifyRevision ?? record?.ModifyRevision ?? 0) == (record?.ModifyRevision ?? 0);

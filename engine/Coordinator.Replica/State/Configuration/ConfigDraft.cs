@@ -14,8 +14,8 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
 {
     private readonly SortedDictionary<string, ConfigRecord?> _changes = new(StringComparer.Ordinal);
 
-    // The number of keys that this draft binds to the writing session, minus those that it unbinds or deletes. The
-    // per-session limit applies to the sum of this number and the keys that are already bound.
+    // The number of keys that this draft binds to the writing session, minus the number of bound keys that it unbinds
+    // or deletes. This number is added to the session's existing bound keys to check the per-session limit.
     private int _bound;
 
     /// <summary>
@@ -77,7 +77,8 @@ internal sealed class ConfigDraft(ConfigStore store, long unixMs, Principal? cal
     }
 
     /// <summary>
-    /// Deletes all keys with a prefix. Command validation guarantees that the draft has not changed any of them.
+    /// Deletes all keys with a prefix. Command validation guarantees that this draft has no earlier changes to those
+    /// keys.
     /// </summary>
     public ErrorCode DeletePrefix(string prefix, Session? session, out int deleted)
     {

@@ -26,8 +26,8 @@ internal readonly record struct ConfigEventPage(
     ErrorCode Error, IReadOnlyList<RevisionEvents> Revisions, long NextRevision)
 {
     /// <summary>
-    /// The maximum number of changes that are examined for one batch of watch events, which bounds the duration of a
-    /// read. The last revision is always completed, even if that exceeds the limit.
+    /// The maximum number of changes that are examined for one batch of watch events. This limit bounds the duration of
+    /// a read. A read always includes all changes of its last revision, even if they exceed the limit.
     /// </summary>
     public const int MaxChangesRead = 10_000;
 
@@ -45,7 +45,8 @@ internal readonly record struct ConfigEventPage(
     public static ConfigEventPage Read(
         ConfigStore store, string key, bool isPrefix, long fromRevision, int maxBytes, bool withPrevious)
     {
-        // A watcher that has seen everything waits at the revision after the current one.
+        // A watcher that has received all changes requests the current revision plus one, so only later revisions are
+        // rejected.
         if (fromRevision > store.Revision + 1)
             return new ConfigEventPage(ErrorCode.RevisionInFuture, [], fromRevision);
         if (fromRevision <= store.History.CompactedRevision)
@@ -75,9 +76,9 @@ internal readonly record struct ConfigEventPage(
     }
 
     /// <summary>
-    /// Builds a batch of watch events like <see cref="Read"/>, but from changes that were collected for the watch as
-    /// they happened. A waiting watcher therefore misses no change that has since been compacted, and the cost depends
-    /// only on the size of the batch.
+    /// Builds a batch of watch events like <see cref="Read"/>, but uses changes that were collected for the watch as
+    /// they happened instead of the history. A waiting watcher therefore receives every change, even if the history has
+    /// since been compacted. The cost depends only on the size of the batch.
     /// </summary>
     /// <param name="noted">All changes that match the watch, oldest first.</param>
     public static ConfigEventPage Of(
@@ -99,8 +100,8 @@ internal readonly record struct ConfigEventPage(
     /// <param name="maxBytes">The target size of the batch.</param>
     /// <param name="withPrevious">Whether to include the previous records.</param>
     /// <param name="throughRevision">
-    /// The last compacted revision. The batch does not end before this revision, because a later read could not get
-    /// those changes from the history.
+    /// The last compacted revision. The batch includes all changes up to this revision regardless of its size, because
+    /// a later read could not get compacted changes from the history.
     /// </param>
     private sealed class Reader(int maxBytes, bool withPrevious, long throughRevision = 0)
     {

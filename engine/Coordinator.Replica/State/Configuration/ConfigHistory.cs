@@ -7,14 +7,14 @@ namespace Coordinator.Replica.State;
 /// <remarks>
 /// Every retained revision has at least one change. The previous record in a change is the result of the preceding
 /// change to that key. Compaction advances <see cref="CompactedRevision"/> immediately and identically on every
-/// replica, but frees the compacted changes gradually. Those changes use memory for a while, but never appear in a
-/// response, hash or snapshot.
+/// replica. However, the memory of compacted changes is freed gradually. Compacted changes never appear in a response,
+/// hash or snapshot.
 /// </remarks>
 internal sealed class ConfigHistory(long compactedRevision)
 {
     /// <summary>
-    /// The number of compacted changes that are freed each time a log entry is applied, in addition to one for each
-    /// newly added change. The backlog of compacted changes therefore always shrinks.
+    /// The base number of compacted changes that are freed each time a log entry is applied. One more compacted change
+    /// is freed for each change that the entry adds. The backlog of compacted changes therefore always shrinks.
     /// </summary>
     public const int DroppedPerEntry = 512;
 
@@ -61,8 +61,8 @@ internal sealed class ConfigHistory(long compactedRevision)
     public SortedBlocks<string, ChangeQueue, OrdinalOrder> ByKey => _byKey;
 
     /// <summary>
-    /// Returns the changes after <paramref name="revision"/> that the last applied log entry made, even if they have
-    /// already been compacted.
+    /// Returns the changes after <paramref name="revision"/>, including compacted changes that are still in memory. Use
+    /// this method to get the changes of the last applied log entry.
     /// </summary>
     public IEnumerable<ConfigChange> LastSince(long revision)
     {
@@ -129,8 +129,8 @@ internal sealed class ConfigHistory(long compactedRevision)
     }
 
     /// <summary>
-    /// Records the first revision that can be looked up by wall-clock time. Only the first call with a time has an
-    /// effect.
+    /// Records the first revision that can be looked up by wall-clock time. Calls have no effect once a nonzero time
+    /// has been recorded.
     /// </summary>
     public void BeginTimes(long revision, long unixMs)
     {
@@ -181,8 +181,8 @@ internal sealed class ConfigHistory(long compactedRevision)
         }
     }
 
-    // Finds the last change that must be dropped because it is too old or because the history is too large. A binary
-    // search works, because every change before such a change must be dropped too.
+    // Finds the newest change that must be dropped because it is too old or because the history is too large. Binary
+    // search is possible because all older changes must also be dropped.
     private ConfigChange LastOf(StateSettings settings, long logTimeUs)
     {
         int low = 0;

@@ -5,8 +5,8 @@ using Google.Protobuf;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// The value and metadata of a key between two changes. A record is immutable and is shared by the current state and
-/// the history.
+/// One version of a configuration key, with its value and metadata. A record is immutable and is shared by the current
+/// state and the history.
 /// </summary>
 /// <remarks>
 /// The version is 1 if the create and modify revisions are equal. Otherwise, create revision &lt; modify revision ≤ the

@@ -59,7 +59,8 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         : null;
 
     /// <summary>
-    /// Returns the quota that the draft as a whole would exceed, or <see langword="null"/> if there is none.
+    /// Returns the quota that would be exceeded if all pending changes in the draft were committed, or
+    /// <see langword="null"/> if no quota would be exceeded.
     /// </summary>
     public ExceededQuota? FindExceeded(ConfigDraft draft, Principal? caller) =>
         quotas.Binds(caller) ? FindExceeded(draft.Changes, caller!) : null;
@@ -93,11 +94,13 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         }
     }
 
-    /// <summary>Compacts the history according to its limits. Called at the end of each entry.</summary>
+    /// <summary>
+    /// Compacts the history according to its limits. This method is called after each log entry is applied.
+    /// </summary>
     public void Tidy(long logTimeUs)
     {
-        // Free the previously compacted changes before compacting again. The changes of the current log entry then stay
-        // available to watchers, even if they are compacted immediately.
+        // Free the previously compacted changes before compacting again. In this order, the changes of the current log
+        // entry remain available to watchers, even if those changes are compacted immediately.
         History.DropBacklog();
         History.Compact(settings, Revision, logTimeUs);
     }
@@ -115,7 +118,10 @@ internal sealed class ConfigStore(StateSettings settings, QuotaLedger quotas, lo
         return contentType;
     }
 
-    /// <summary>Returns a record's size including the writer's name, which does not count against quotas.</summary>
+    /// <summary>
+    /// Returns a record's size in bytes. Unlike the size that counts against quotas, this size includes the writer's
+    /// name.
+    /// </summary>
     private static long SizeOf(string key, ConfigRecord record) =>
         record.SizeWith(key) + (record.Writer is { } writer ? Encoding.UTF8.GetByteCount(writer) : 0);
 

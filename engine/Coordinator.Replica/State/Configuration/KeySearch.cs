@@ -3,13 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Finds keys that contain a search text, or lists the direct children of a key prefix like a folder. As in
-/// <see cref="HoldingSearch"/>, one query examines a limited number of keys. A subfolder counts as one key regardless
-/// of how many keys it contains.
+/// Finds keys that contain a search text, or lists the direct children of a key prefix as if the prefix were a folder.
+/// As in <see cref="HoldingSearch"/>, one query examines a limited number of keys. A subfolder counts as one key
+/// regardless of how many keys it contains.
 /// </summary>
 internal static class KeySearch
 {
-    public static QueryAnswer Response(ConfigStore store, FindKeys find, QueryAnswer response)
+    public static QueryAnswer Respond(ConfigStore store, FindKeys find, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
         int looks = HoldingSearch.MaxLooks;

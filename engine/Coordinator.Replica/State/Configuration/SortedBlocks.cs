@@ -19,8 +19,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
     private Block[] _blocks = [];
     private int _blockCount;
 
-    // The most recently emptied block. Without it, a map that alternates between zero and one item would allocate a
-    // block each time.
+    // The most recently emptied block, which is kept for reuse. Otherwise, a map that alternates between zero items and
+    // one item would allocate a block for every insertion.
     private Block? _spare;
 
     // Identifies the blocks that this map can modify in place. A block with a different owner is shared with a copy and
@@ -30,8 +30,8 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
     public int Count { get; private set; }
 
     /// <summary>
-    /// Returns a copy-on-write snapshot of the map that another thread can read. It copies one reference per block now,
-    /// and a whole block when that block is next modified. The values are shared, so they must be immutable.
+    /// Returns a copy-on-write snapshot of the map that another thread can read. This method copies only one reference
+    /// per block. A block itself is copied when it is next modified. The values are shared, so they must be immutable.
     /// </summary>
     public SortedBlocks<TKey, TValue, TOrder> Copy()
     {
@@ -133,8 +133,9 @@ internal sealed class SortedBlocks<TKey, TValue, TOrder>
         return high;
     }
 
-    // Splits a full block, and returns true if the new key belongs in the second block. Ascending insertions, such as
-    // session IDs or keys from a snapshot, leave full blocks instead of half-full ones.
+    // Splits a full block, and returns true if the new key belongs in the second block. If the new key sorts after all
+    // existing keys, the first block stays full instead of being split in half. This saves memory for ascending keys,
+    // such as session IDs or keys from a snapshot.
     private bool Split(int b, int slot)
     {
         int keep = b == _blockCount - 1 && slot == BlockCapacity ? BlockCapacity : BlockCapacity / 2;

@@ -1,14 +1,14 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// One acquire request for one or more resources, from the time it is queued until it is released. Its ID is the index
-/// of the request's log entry.
+/// One acquire request for one or more resources, from the time it is queued until it is released. The claim's ID is
+/// the index of the request's log entry.
 /// </summary>
 /// <remarks>
-/// A claim first waits in the queue of each of its resources, and then holds the resources until each is released. It
-/// is either in all of those queues or in none (safety rule 20). Its session lists it either as waiting or as held.
-/// <see cref="DueItem.DueUs"/> is the wait timeout while the claim waits. After the grant, it is the end of the maximum
-/// hold time or of the lease.
+/// A claim first waits in the queue of each of its resources, and then holds each resource until that resource is
+/// released. A claim is either in all of those queues or in none of them (safety rule 20). The session lists the claim
+/// as either waiting or held. While the claim waits, <see cref="DueItem.DueUs"/> is the wait timeout. After the grant,
+/// that property is the end of the maximum hold time or of the lease.
 /// </remarks>
 internal sealed class Claim : DueItem
 {
@@ -65,8 +65,8 @@ internal sealed class Claim : DueItem
     public long UpgradedFrom { get; set; }
 
     /// <summary>
-    /// For a granted upgrade, whether the session held an upgradeable read lock before. If the upgrade is canceled, the
-    /// session returns to that mode.
+    /// For a granted upgrade to a write lock, whether the original read lock was upgradeable. If the upgrade is
+    /// canceled, the lock returns to that mode.
     /// </summary>
     public bool WasUpgradeable { get; set; }
 
@@ -77,8 +77,8 @@ internal sealed class Claim : DueItem
     public bool IsConcurrent { get; init; }
 
     /// <summary>
-    /// Whether the session can cache the lock while it is unused. The session is asked to release it as soon as another
-    /// session requests it.
+    /// Whether the session can cache the lock while the lock is unused. The session is asked to release the lock as
+    /// soon as another session requests it.
     /// </summary>
     public bool IsKept { get; set; }
 
@@ -89,8 +89,8 @@ internal sealed class Claim : DueItem
     public List<ClaimPart> Parts { get; } = new(1);
 
     /// <summary>
-    /// The state with which a waiting request for several resources reserves those that are free, or
-    /// <see langword="null"/> for any other request.
+    /// The reservation that a waiting multi-resource request places on its free resources, or <see langword="null"/>
+    /// for any other request.
     /// </summary>
     public Reservation? Reservation { get; set; }
 

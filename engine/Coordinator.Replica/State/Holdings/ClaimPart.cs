@@ -7,8 +7,8 @@ internal enum HoldingMode : byte
     Permits,
 
     /// <summary>
-    /// An upgradeable read lock. It is compatible with ordinary readers, but only one session can hold it at a time.
-    /// Only those readers can delay its upgrade to a write lock.
+    /// An upgradeable read lock. Only one session can hold it at a time, but ordinary readers can share the lock with
+    /// that session. Only these ordinary readers can delay the upgrade to a write lock.
     /// </summary>
     Upgradeable,
 }
@@ -37,7 +37,9 @@ internal sealed class ClaimPart
     /// <summary>The number of permits for a semaphore, and otherwise 0.</summary>
     public int Permits { get; }
 
-    /// <summary>The lowest token that was held on the resource when this part was granted (safety rule 18).</summary>
+    /// <summary>
+    /// The lowest fencing token among the resource's holders at the time this part was granted (safety rule 18).
+    /// </summary>
     public long Floor { get; set; }
 
     /// <summary>
@@ -74,10 +76,12 @@ internal sealed class ClaimPart
     public LinkedListNode<ClaimPart> Place { get; }
 
     /// <summary>Releases one acquisition of a lock that the session holds several times.</summary>
-    /// <param name="acquireRequestId">The ID of the acquire request to release, or 0 for the most recent one.</param>
+    /// <param name="acquireRequestId">
+    /// The ID of the acquire request to release, or 0 for the most recent acquisition.
+    /// </param>
     /// <param name="prefersNameless">
-    /// Whether an ID of 0 prefers an acquisition that has no request ID, because the other acquisitions will be
-    /// released by their IDs.
+    /// Whether to prefer an acquisition without a request ID when <c>acquireRequestId</c> is 0. Acquisitions that have
+    /// an ID will be released by that ID.
     /// </param>
     public void EndHold(long acquireRequestId, bool prefersNameless)
     {
@@ -116,11 +120,12 @@ internal sealed class ClaimPart
 /// <summary>A reentrant acquisition of a lock that the session already holds.</summary>
 /// <param name="RequestId">The ID of the acquire request, or 0 if it had none.</param>
 /// <param name="IsShared">
-/// Whether shared access is sufficient. Always <see langword="false"/> below feature level 9, where it is not recorded.
+/// Whether this acquisition needs only shared access. Always <see langword="false"/> below feature level 9, which does
+/// not record the mode.
 /// </param>
 /// <param name="EndsUs">
-/// The log time at which this acquisition's maximum hold time ends. It is 0 for an earlier feature level or client, in
-/// which case the limit of the first acquisition applies.
+/// The log time at which this acquisition's maximum hold time ends. The value is 0 at earlier feature levels and for
+/// older clients. The first acquisition's maximum hold time then applies.
 /// </param>
 internal readonly record struct Reentry(long RequestId, bool IsShared, long EndsUs = 0);
 

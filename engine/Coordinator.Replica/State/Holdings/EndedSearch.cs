@@ -11,7 +11,7 @@ internal static class EndedSearch
     /// </summary>
     private const int MaxHeld = 100;
 
-    public static QueryAnswer Response(HoldingTable holdings, ListPastHoldings list, QueryAnswer response)
+    public static QueryAnswer Respond(HoldingTable holdings, ListPastHoldings list, QueryAnswer response)
     {
         if (list.Name.Length > 0 && list.BeforeNumber == 0)
             response.PastHoldings.AddRange(HeldNow(holdings, list).Where(held => OverlapsPeriod(held, list)).Take(MaxHeld));

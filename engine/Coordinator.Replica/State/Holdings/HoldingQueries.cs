@@ -16,9 +16,10 @@ internal static class HoldingQueries
 
     /// <summary>Describes a resource.</summary>
     /// <param name="upTo">The last waiter to include. This waiter is always included.</param>
-    /// <param name="maxBytes">The size limit. Holders and waiters beyond it are only counted.</param>
+    /// <param name="maxBytes">The size limit. Holders and waiters that do not fit are counted but not listed.</param>
     /// <param name="asked">
-    /// Identifies a session whose grants are included even if others are omitted, or <see langword="null"/> for none.
+    /// Identifies a session whose grants are always listed, even if they exceed the size limit, or
+    /// <see langword="null"/> if there is no such session.
     /// </param>
     public static LockInfo Describe(Resource resource, long nowUs, Claim? upTo = null, int maxBytes = MaxBytes, GetLock? asked = null)
     {

@@ -12,7 +12,7 @@ internal static class HoldingSearch
 
     public static readonly HoldingKind[] Kinds = Enum.GetValues<HoldingKind>();
 
-    public static QueryAnswer Response(HoldingTable holdings, FindHoldings find, long nowUs, QueryAnswer response)
+    public static QueryAnswer Respond(HoldingTable holdings, FindHoldings find, long nowUs, QueryAnswer response)
     {
         var page = new StateQueries.Page(find.Limit);
         int looks = MaxLooks;

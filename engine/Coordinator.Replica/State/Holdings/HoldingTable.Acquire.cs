@@ -105,8 +105,8 @@ internal sealed partial class HoldingTable
             return acquire.Reentrant && isEnough ? Reenter(held, acquire, requestId, context) : AlreadyHeld(held);
         }
         // Reject the request if the session is already waiting for this lock, because a second request could be granted
-        // only after the session itself released the lock. This is not a retry of the waiting request, which would have
-        // been recognized by its request ID.
+        // only after the session itself released the lock. The request cannot be a retry, because retries were already
+        // recognized by their request ID.
         return part.Claim.Session.WaitsFor(part.Resource) ? OperationResult.Rejected(ErrorCode.LockAlreadyHeld) : null;
     }
 
@@ -132,8 +132,8 @@ internal sealed partial class HoldingTable
         WithCurrentState(new OperationResult(ErrorCode.Ok, Outcome.Granted, held.Claim.Token, held.Floor, Holds: held.Holds), held, requestId);
 
     /// <summary>
-    /// Adds the fields that the response to a reentrant acquire request contains but that are not stored with its
-    /// result.
+    /// Completes the result of a reentrant acquire request with the response fields that are computed from the current
+    /// state instead of being stored.
     /// </summary>
     /// <param name="entered">
     /// The lock that was reentered, or <see langword="null"/> if that acquisition has been released.
@@ -173,9 +173,9 @@ internal sealed partial class HoldingTable
     /// </summary>
     private OperationResult? LineRejection(Claim claim, AcquireLock acquire, in ApplyContext context)
     {
-        // A request with a wait time of zero normally fails here. The exception is a lock that another session only
-        // keeps cached, for which the request waits briefly. A job run does not wait even then. The other session has
-        // been asked to release the lock, so the next attempt succeeds.
+        // A request with a wait time of zero normally fails here. However, if another session has only cached the lock,
+        // the request waits briefly for its release. A request that starts a job run never waits. Its next attempt
+        // succeeds, because the other session has been asked to release the lock.
         if (acquire.WaitUs == 0 && (acquire.Run is not null || !AwaitsKept(claim, context)))
             return NotGranted;
         foreach (ClaimPart part in claim.Parts)

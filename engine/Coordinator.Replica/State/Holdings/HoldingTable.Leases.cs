@@ -23,8 +23,8 @@ internal sealed partial class HoldingTable
         NonceOf(acquire) is { } nonce && _leasesByNonce.TryGet(nonce, out Claim? live) ? live : null;
 
     /// <summary>
-    /// Acquires a lease. A retry with the nonce of a live lease renews and returns that lease, because the owner counts
-    /// the TTL from when it sent this attempt.
+    /// Acquires a lease. If a live lease has the same nonce, the request is a retry and that lease is returned. The
+    /// lease is also renewed, because the owner measures the TTL from the time it sent the retry.
     /// </summary>
     public ApplyResult AcquireLease(AcquireLease acquire, Principal owner, in ApplyContext context)
     {
@@ -101,8 +101,8 @@ internal sealed partial class HoldingTable
         quotas.Count(lease, -1);
         lease.Lease = terms with { Owner = terms.Owner.AfterUseBy(owner) };
         quotas.Count(lease, 1);
-        // Never move the lease's deadline earlier. A keep-alive batch may already have extended it further, because
-        // such an entry does not advance log time.
+        // Never move the lease's deadline earlier. A keep-alive batch may already have set a later deadline, because
+        // keep-alive batches extend leases without advancing the log time.
         due.Postpone(lease, Math.Max(lease.DueUs, ApplyContext.After(context.LogTimeUs, terms.TtlUs)));
         return Reported(lease, outcome);
     }

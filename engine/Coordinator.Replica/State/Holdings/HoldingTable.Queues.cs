@@ -3,13 +3,13 @@ namespace Coordinator.Replica.State;
 /// <summary>Manages the wait queues and decides which waiter is granted next.</summary>
 internal sealed partial class HoldingTable
 {
-    // The waiting requests that might be allowed to overtake a request for several resources while the current log
-    // entry is applied, oldest first. The set is empty between entries.
+    // The waiting requests that might be allowed to overtake a multi-resource request, oldest first. The set is filled
+    // while a log entry is applied and is empty between entries.
     private readonly SortedSet<Claim> _passing = new(Comparer<Claim>.Create((x, y) => x.Id.CompareTo(y.Id)));
 
     /// <summary>
-    /// Grants the resources that became free. The first request in each queue is served first. Then the requests that
-    /// are allowed to overtake a waiting request for several resources are served.
+    /// Grants the resources that became free. The request at the head of each queue is served first, followed by the
+    /// requests that may overtake a waiting multi-resource request.
     /// </summary>
     public void Serve(in ApplyContext context)
     {
@@ -57,8 +57,8 @@ internal sealed partial class HoldingTable
         {
             if (context.Level < FeatureLevels.YieldingReservations || ahead.Value.Claim.Reservation is not { } reservation)
                 return false;
-            // The waiter ahead is already blocked by the requesting session, and so is the rest of the queue behind it.
-            // The session can therefore overtake all of them.
+            // The requesting session already blocks this waiter, and therefore also blocks every waiter behind it. The
+            // session can overtake all of these waiters.
             if (reservation.IsBehind(part.Claim.Session!))
                 return true;
             if (reservation.IsInForce(context))
@@ -72,9 +72,9 @@ internal sealed partial class HoldingTable
         due.Remove(reservation);
         reservation.Yield(context);
         Schedule(reservation);
-        // Below this feature level, do not mark the resources for serving. Doing so could change the order of this
-        // entry's grants, which the state hash covers, and replicas that run an earlier version would compute a
-        // different hash.
+        // Below this feature level, do not reevaluate the resources' queues. Reevaluating them could change the order
+        // of this entry's grants. The state hash covers that order, so replicas that run an earlier version would
+        // compute a different hash.
         if (context.Level < FeatureLevels.YieldingReservations)
             return;
         foreach (ClaimPart part in reservation.Claim.Parts)
@@ -104,8 +104,8 @@ internal sealed partial class HoldingTable
     {
         WaitingCount++;
         size.Count(claim);
-        // A request for several resources periodically lets other requests overtake it. Schedule this at every feature
-        // level, even where it has no effect, so that a feature level upgrade does not have to update waiting requests.
+        // A multi-resource request periodically lets other requests overtake it. Create that schedule even at feature
+        // levels that ignore it, so that a feature level upgrade does not have to update waiting requests.
         if (claim.Parts.Count > 1)
         {
             claim.Reservation = new Reservation(claim, nowUs);

@@ -7,9 +7,9 @@ internal sealed partial class HoldingTable
 {
     /// <summary>Returns whether a session's request table has room for the result of another command.</summary>
     /// <remarks>
-    /// A client with a full table must still be able to release its locks. Releases and downgrades are therefore
-    /// counted separately. If that count is also at the limit, they are accepted only if they actually release or
-    /// downgrade a lock, so their number is bounded by the locks that the session holds.
+    /// A client with a full table must still be able to release its locks. Release and downgrade commands therefore
+    /// have a separate limit. Beyond that limit, such a command is accepted only if it actually releases or downgrades
+    /// a lock. The number of locks that the session holds therefore bounds these extra results.
     /// </remarks>
     public bool HasRoomFor(Command command, Fingerprint fingerprint, Session session, in ApplyContext context)
     {
@@ -127,8 +127,8 @@ internal sealed partial class HoldingTable
         Claim? claim = byRequest
             ? session.FindClaimByRequest(cancel.RequestId)
             : session.FindClaimByEntry(cancel.EntryIndex);
-        // Treat the request as no longer existing if its own acquisition has been released and only later reentrant
-        // acquisitions still hold the lock.
+        // Treat the acquire request as gone if its acquisition has been released, even if later reentrant acquisitions
+        // still hold the lock.
         if (claim is null || claim.Parts.TrueForAll(part => part.IsOwnOver))
             return byRequest ? CancelWithoutClaim(session, cancel, context) : NotWaiting;
         if (!claim.IsHolding)
@@ -261,12 +261,12 @@ internal sealed partial class HoldingTable
         Find(kind, name) is { } resource && session.FirstHoldingOf(resource) is { } held && held.Claim.IsKnownBy(token) ? held : null;
 
     /// <summary>
-    /// Finds the semaphore grant that the specified acquire request received, or else the session's oldest grant that
-    /// matches the release request.
+    /// Finds the semaphore grant of the specified acquire request. If that grant is not found, returns the session's
+    /// oldest grant that matches the release request.
     /// </summary>
     /// <remarks>
-    /// Matching grants with the same permit count are interchangeable. The fencing token alone is not sufficient,
-    /// because grants from the same log entry share a token.
+    /// Matching grants with the same permit count are interchangeable. The fencing token alone does not identify a
+    /// grant, because grants from the same log entry share a token.
     /// </remarks>
     private ClaimPart? FindPermits(Session session, ReleaseLock release, long acquireRequestId, out bool isAmbiguous)
     {

@@ -4,12 +4,13 @@ namespace Coordinator.Replica.State;
 
 /// <summary>All grants and waiting requests of the group's locks, semaphores, elections and leases.</summary>
 /// <remarks>
-/// <para>The holders of a resource are always compatible with each other, and only live sessions hold or wait. Queues
-/// are in log order, except that an upgrade is first. A request for several resources gets all of them in one log
-/// entry. An entry that grants a resource exclusively makes no other grant of that resource.</para>
-/// <para>Queues are served once per entry, after both the expirations and the command (safety rules 10 and 17). Serving
-/// them between those steps would let one entry grant, release and regrant a lock, which would give two exclusive
-/// grants the same fencing token (safety rule 18).</para>
+/// <para>The holders of a resource are always compatible with each other. Only live sessions can hold or wait for a
+/// resource. Queues are in log order, except that a lock upgrade goes first. A multi-resource request gets all of its
+/// resources in one log entry. If a log entry grants a resource exclusively, the entry makes no other grant of that
+/// resource.</para>
+/// <para>Waiters are granted resources only once per log entry, after the entry's expirations and its command have both
+/// been applied (safety rules 10 and 17). Granting between those steps would let one entry grant, release and regrant a
+/// lock. Two exclusive grants would then have the same fencing token (safety rule 18).</para>
 /// </remarks>
 internal sealed partial class HoldingTable(StateSettings settings, DueHeap due, QuotaLedger quotas, StateSize size, JobTable jobs)
 {

@@ -12,9 +12,9 @@ namespace Coordinator.Replica.State;
 public readonly record struct LongWaits(int Deadlocked, long LongestUs)
 {
     /// <summary>
-    /// The minimum age of a wait for it to count as deadlocked. A newer cycle of waiting sessions often resolves
-    /// itself, because a concurrent client can release one lock while it waits for another. Requests that would
-    /// certainly deadlock are rejected up front by <see cref="WaitGraph"/>.
+    /// How long a request must have waited before it can count as deadlocked. A more recent wait cycle often resolves
+    /// itself, because a client can release one lock while it waits for another. <see cref="WaitGraph"/> immediately
+    /// rejects requests that would certainly deadlock.
     /// </summary>
     private const long SettledUs = 60_000_000;
 
@@ -55,8 +55,8 @@ public readonly record struct LongWaits(int Deadlocked, long LongestUs)
         .Select(holder => holder.Claim.Session).OfType<Session>().Where(session => session != demand.Own);
 
     /// <summary>
-    /// Returns the nodes of the wait graph that lie on a cycle or between cycles. It repeatedly removes the nodes
-    /// without outgoing edges, and then those without incoming edges.
+    /// Returns the nodes of the wait graph that lie on a cycle or between cycles. The method repeatedly removes nodes
+    /// without outgoing edges, and then does the same for nodes without incoming edges.
     /// </summary>
     private static HashSet<object> FindCycleNodes(List<(object From, object To)> edges)
     {

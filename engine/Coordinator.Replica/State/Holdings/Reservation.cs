@@ -2,11 +2,14 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>Decides which requests can overtake a request that waits for several resources (safety rule 20).</summary>
+/// <summary>
+/// Reserves the resources of a waiting multi-resource request, and decides which other requests can overtake that
+/// request (safety rule 20).
+/// </summary>
 /// <remarks>
-/// The waiting request reserves its resources, but periodically yields, which lets other requests overtake it for one
-/// log entry. <see cref="DueItem.DueUs"/> is the time of the next yield. That time can be computed from the request and
-/// the log time, so snapshots do not store it.
+/// The waiting request periodically yields, which means that other requests can overtake it for the duration of one log
+/// entry. <see cref="DueItem.DueUs"/> is the time of the next yield. Snapshots do not store that time, because it can
+/// be computed from the request and the log time.
 /// </remarks>
 internal sealed class Reservation : DueItem
 {
@@ -53,6 +56,6 @@ internal sealed class Reservation : DueItem
         return session.Waits.TakeWhile(IsEarlier).Any(wait => wait.Parts.Exists(part => Claim.Parts.Exists(own => own.Resource == part.Resource)));
     }
 
-    // An upgraded lock counts as being as old as the read lock that it replaced.
+    // For an upgraded lock, compare the log index of the original read lock instead of the log index of the upgrade.
     private bool IsEarlier(Claim other) => (other.UpgradedFrom != 0 ? Math.Min(other.UpgradedFrom, other.Id) : other.Id) < Claim.Id;
 }

@@ -2,12 +2,15 @@ using Coordinator.Contracts;
 
 namespace Coordinator.Replica.State;
 
-/// <summary>A lock, semaphore, election or lease that has holders or waiters, or is blocked by a lock delay.</summary>
+/// <summary>
+/// A lock, semaphore, election or lease that is in use. A resource is in use while it has holders, waiters or an active
+/// lock delay.
+/// </summary>
 /// <remarks>
-/// A resource with none of these is removed. Its fencing tokens still increase when it is used again, because tokens
-/// are log indexes. Between log entries, the first waiter is never grantable. The holders are ordered by token and are
-/// always compatible. They are one exclusive holder, shared holders of which at most one is upgradeable, or semaphore
-/// holders within the permit limit.
+/// An unused resource is removed. Its fencing tokens still increase when it is used again, because tokens are log
+/// indexes. After each log entry, the first waiter cannot be granted yet. The holders are ordered by token and are
+/// always compatible with each other. A resource has either one exclusive holder, any number of shared holders, or
+/// semaphore holders within the permit limit. At most one shared holder is upgradeable.
 /// </remarks>
 internal sealed class Resource(HoldingKind kind, string name)
 {

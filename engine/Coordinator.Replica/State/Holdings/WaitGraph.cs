@@ -2,12 +2,12 @@ namespace Coordinator.Replica.State;
 
 /// <summary>
 /// Detects deadlocks with a wait-for graph between sessions. A queued request waits for all requests ahead of it, and
-/// for each holder that must release before the request can be granted.
+/// for each holder that must release the resource first.
 /// </summary>
 /// <remarks>
-/// The graph contains only dependencies that are certain, so that a cycle is a real deadlock. It ignores the waits of a
-/// session that has several waits or that declared its wait as concurrent, because such a session continues other work
-/// and can still release its locks.
+/// The graph contains only dependencies that are certain, so that a cycle is a real deadlock. The graph ignores a
+/// session that has several waiting requests or that marked its request as concurrent. Such a session continues other
+/// work and can still release its locks.
 /// </remarks>
 internal sealed class WaitGraph
 {
@@ -88,7 +88,8 @@ internal sealed class WaitGraph
     {
         foreach (ClaimPart holder in HoldersInTheWayOf(part))
         {
-            // A session releases a cached lock on request, so that lock is not certain to block a claim.
+            // Skip a cached lock. It may not block the waiting request, because its session releases the lock on
+            // demand.
             if (!(_level >= FeatureLevels.HoldsApart && holder.Claim.IsKept))
                 Reach(holder.Claim.Session);
         }

@@ -1,13 +1,15 @@
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// A scheduled job. The group treats the schedule as opaque text. The sessions that have registered the job (its
-/// followers) compute when a run is due, and start the run by acquiring the lock with the job's name.
+/// A scheduled job. The Raft group treats the schedule as opaque text. The sessions that have registered the job
+/// compute when a run is due. These sessions are called the job's followers. A session starts a run by acquiring the
+/// lock that has the same name as the job.
 /// </summary>
 /// <remarks>
 /// The job has a <see cref="Run"/> only while that lock is held with the run's fencing token. The current schedule is
-/// never in the list of replaced schedules. If the last session with the current schedule expires, replaced schedules
-/// are still rejected until <see cref="DueItem.DueUs"/>, because that session's instance may return.
+/// never in the list of replaced schedules. If the last session with the current schedule expires, its application
+/// instance may still reconnect. The job therefore keeps rejecting replaced schedules until
+/// <see cref="DueItem.DueUs"/>.
 /// </remarks>
 internal sealed class Job(long id, string name) : DueItem(id)
 {
@@ -96,8 +98,9 @@ internal sealed class Job(long id, string name) : DueItem(id)
     public int PresentFollowers { get; set; }
 
     /// <summary>
-    /// Whether a session uses the current schedule, or recently expired and may return. While this is the case, a
-    /// session cannot switch the job back to an earlier schedule.
+    /// Whether the current schedule is in use, either by a live session or by a recently expired session whose
+    /// application instance may reconnect. While the schedule is in use, a session cannot switch the job back to an
+    /// earlier schedule.
     /// </summary>
     public bool IsFollowed => PresentFollowers > 0 || DueUs != long.MaxValue;
 

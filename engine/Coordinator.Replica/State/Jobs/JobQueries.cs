@@ -10,7 +10,7 @@ internal static class JobQueries
 {
     private const int MaxInstances = 100;
 
-    public static ErrorCode Response(CoordinationState state, ListJobs list, long nowUs, QueryAnswer response)
+    public static ErrorCode Respond(CoordinationState state, ListJobs list, long nowUs, QueryAnswer response)
     {
         if (list.Name.Length > 0)
         {

@@ -7,8 +7,9 @@ namespace Coordinator.Replica.State;
 /// released or lost.
 /// </summary>
 /// <remarks>
-/// Two runs of a job never overlap, and the run for each due time is started once. It is started again only if its
-/// holder handed it over or asked for a retry in case the attempt is lost, fails or is stopped (safety rule 29).
+/// Two runs of a job never overlap, and the run for each due time is started once. A run is started again in only two
+/// cases (safety rule 29). Either its holder handed the run over to another instance, or the holder requested a retry
+/// of a lost, failed or stopped attempt.
 /// </remarks>
 internal sealed partial class JobTable
 {
@@ -183,13 +184,12 @@ internal sealed partial class JobTable
     }
 
     /// <summary>
-    /// Recomputes <c>DueAfterMs</c>, the time after which a run must be due in order to start, using the leader's
-    /// clock.
+    /// Recomputes <c>DueAfterMs</c> from the leader's clock. Only runs that are due after <c>DueAfterMs</c> can start.
     /// </summary>
     /// <remarks>
-    /// If a stored time is far ahead of the leader's clock, either this clock or an earlier leader's clock is wrong.
-    /// Such a time does not block runs that are due before it, but a run that was already started is not started again.
-    /// A small difference between leaders' clocks is tolerated.
+    /// If a stored time is far ahead of the leader's clock, either the current leader's clock or an earlier leader's
+    /// clock is wrong. Such a stored time does not block runs with earlier due times. However, a run that was already
+    /// started is never started again. A small difference between leaders' clocks is tolerated.
     /// </remarks>
     /// <param name="firstDueMs">
     /// The due time that a crontab command supplied when it registered the job, or 0 if there is none.

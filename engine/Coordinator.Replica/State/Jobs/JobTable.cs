@@ -36,8 +36,9 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     public IEnumerable<Job> ChangedSince(long index) => _byChange.Reverse().TakeWhile(job => job.ChangedIndex > index);
 
     /// <summary>
-    /// Registers a job with a schedule. The session stays registered for the job and is notified of its changes, even
-    /// if the schedule is rejected. A one-time registration (<c>Once</c>) does not add the session to the job.
+    /// Registers a job with a schedule. Even if the schedule is rejected, the session stays registered for the job and
+    /// is notified when the job changes. If the request sets <c>Once</c>, only the job is stored and the session is not
+    /// registered for it.
     /// </summary>
     public OperationResult Put(Session session, PutJob put, in ApplyContext context)
     {
@@ -127,8 +128,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Copies the jobs from a backup that is being restored. The runs since the backup are unknown, so every run that
-    /// is due before an instance registers the job again counts as started.
+    /// Copies the jobs from a backup that is being restored. The backup does not show which runs took place later. A
+    /// run therefore counts as started if its due time is earlier than the next registration of the job.
     /// </summary>
     /// <param name="heldBackUntilUs">
     /// The log time at which the grace period after the restore ends. No run can start earlier.
@@ -162,8 +163,8 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Moves the deadlines by which the instances of restored jobs must return to an earlier time. Called when the
-    /// grace period after a restore ends before the time that was passed to <see cref="Restart"/>.
+    /// Shortens the time that application instances have to register their restored jobs again. This method is called
+    /// when the grace period after a restore ends earlier than the time that was passed to <see cref="Restart"/>.
     /// </summary>
     public void ReturnSooner(long heldBackUntilUs, long nowUs)
     {
@@ -192,12 +193,13 @@ internal sealed partial class JobTable(DueHeap due, QuotaLedger quotas, StateSiz
     }
 
     /// <summary>
-    /// Evicts one unused job, which has no registered sessions and no run in progress, to make room for a new job.
+    /// Evicts one unused job to make room for a new job. A job is unused if it has no registered sessions and no run in
+    /// progress.
     /// </summary>
     /// <remarks>
-    /// The job is taken from the owner with the most unused jobs, so that one owner cannot evict another's jobs. Jobs
-    /// without a waiting run are evicted first, and among those the least recently used. A paused job is never evicted,
-    /// because it would no longer be paused when it is registered again.
+    /// The job is taken from the owner with the most unused jobs, so that one owner cannot evict the jobs of another
+    /// owner. Jobs without a waiting run are preferred, and the least recently used of these is evicted. A paused job
+    /// is never evicted, because it would no longer be paused when it is registered again.
     /// </remarks>
     private bool MakeRoom()
     {

@@ -2,9 +2,9 @@ namespace Coordinator.Replica.State;
 
 /// <summary>The due times of a job's started runs, in Unix time, stored as a few ranges.</summary>
 /// <remarks>
-/// A time that was added is never removed. If there are too many ranges, the two closest are merged, and the times
-/// between them also count as started. Storing only the latest due time would not work. If a clock that was far ahead
-/// started a run, all runs until that time would be blocked.
+/// A time that was added is never removed. If there are too many ranges, the two closest ranges are merged, and the
+/// times between them also count as started. Storing only the latest due time would not work. If a run started while a
+/// clock was far ahead, that run's due time would block all earlier runs.
 /// </remarks>
 internal sealed class StartedTimes
 {

@@ -16,16 +16,16 @@ internal sealed class Session(long id) : DueItem(id)
     public required string Metadata { get; init; }
 
     /// <summary>
-    /// The principal that owns the session, as of its last request. The owner's groups can change, because a client can
-    /// switch to another access token during a session.
+    /// The principal that owns the session, as of the session's last request. The owner's access control groups can
+    /// change, because a client can switch to another access token during a session.
     /// </summary>
     public required Principal Owner { get; set; }
 
     public required long CreatedUs { get; init; }
 
     /// <summary>
-    /// The index of the latest log entry that the session must be notified of, because it revoked one of the session's
-    /// grants or asked for its release. It equals the session's ID if there was no such entry.
+    /// The index of the latest log entry that revoked one of the session's grants or requested the release of one. The
+    /// session must be notified of such entries. If there was no such entry, the value equals the session's ID.
     /// </summary>
     public long NoticeIndex { get; set; } = id;
 

@@ -6,7 +6,8 @@ namespace Coordinator.Replica.State;
 /// <summary>Creates the state of a new group from a backup of an old group (safety rule 19).</summary>
 /// <remarks>
 /// The first log index and revision are higher than any that the old group can have issued, and all earlier history is
-/// compacted. Nothing is granted until the old group's holders must have detected that they lost their locks.
+/// compacted. The new group grants nothing during a grace period. That period gives the lock holders of the old group
+/// time to detect that they have lost their locks.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestoredState

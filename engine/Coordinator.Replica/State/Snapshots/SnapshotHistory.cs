@@ -4,8 +4,9 @@ namespace Coordinator.Replica.State;
 /// Reads and writes the last snapshot section, which contains the retained configuration changes, newest first.
 /// </summary>
 /// <remarks>
-/// In that order, the record that a change produced is already known, either from the current keys or from a newer
-/// change. Only the previous record of each change is written, so no value is stored twice.
+/// For each change, only the key's record before the change is written, so no value is stored twice. Because of the
+/// newest-first order, the reader already knows the record after the change, either from the current keys or from a
+/// newer change.
 /// </remarks>
 internal static class SnapshotHistory
 {
@@ -25,8 +26,8 @@ internal static class SnapshotHistory
     {
         ConfigStore store = state.Config;
         int count = reader.Count("the number of changes", int.MaxValue);
-        // Maps each key to its record before the oldest change read so far. Used only for lookups, so its order does
-        // not matter.
+        // Maps each key to the record that the key had before the changes that have been read so far. The dictionary
+        // is used only for lookups, so its order does not matter.
         var then = new Dictionary<string, ConfigRecord?>(StringComparer.Ordinal);
         var changes = new List<ConfigChange>();
         var newer = new ConfigChange("", store.Revision + 1, state.LogTimeUs, unixMs: 0, before: null, after: null);

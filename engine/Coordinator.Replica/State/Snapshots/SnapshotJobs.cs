@@ -3,9 +3,10 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Reads and writes the snapshot section for scheduled jobs. It contains the jobs by name with their runs and
-/// registered sessions, and then the jobs from which sessions were removed for lack of permission. The section follows
-/// the access control section, and is present only if the feature level supports jobs.
+/// Reads and writes the snapshot section for scheduled jobs. The section starts with the jobs, ordered by name,
+/// including their runs and registered sessions. It then lists the job registrations that were removed because a
+/// session lost permission. The section follows the access control section, and is present only if the feature level
+/// supports jobs.
 /// </summary>
 internal static class SnapshotJobs
 {

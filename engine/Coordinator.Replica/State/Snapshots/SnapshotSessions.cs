@@ -87,8 +87,8 @@ internal static class SnapshotSessions
     private static void ReadRequests(CoordinationState state, SnapshotReader reader, RequestTable requests)
     {
         requests.Forget(reader.Int64("answered_below", 0, long.MaxValue));
-        // From this feature level, release requests do not count toward the limit on open requests, so a session can
-        // have more stored results than that limit.
+        // At feature level ReleasesAlwaysPass and later, release requests do not count toward the limit on open
+        // requests. A session can therefore have more stored results than that limit.
         int most = state.FeatureLevel >= FeatureLevels.ReleasesAlwaysPass ? int.MaxValue : state.Settings.OpenRequestsPerSession;
         int count = reader.Count("a session's number of requests", most);
         long previousId = 0;

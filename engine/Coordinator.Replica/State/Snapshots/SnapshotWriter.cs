@@ -89,7 +89,7 @@ internal sealed class SnapshotWriter(IBufferWriter<byte>? output)
         output?.Write(trailer);
     }
 
-    /// <summary>Passes the buffered data to the output, so that another writer can continue from it.</summary>
+    /// <summary>Passes the buffered data to the output, so that another writer can append to the same output.</summary>
     public void Flush()
     {
         ReadOnlySpan<byte> piece = _piece.AsSpan(0, _used);

@@ -3,12 +3,12 @@ using Coordinator.Contracts;
 namespace Coordinator.Replica.State;
 
 /// <summary>
-/// Serializes the state in a custom format. Everything is ordered by ID, name or queue position, so replicas with the
-/// same state write the same bytes.
+/// Serializes the replicated state in a custom format. All items are ordered by ID, name or queue position, so replicas
+/// with the same state write the same bytes.
 /// </summary>
 /// <remarks>
-/// Reading verifies every invariant that the state relies on, including limits and order, and rejects a snapshot that
-/// violates one. Protobuf is not used, because its maps are unordered and its serialization is not deterministic.
+/// The reader verifies every invariant of the state, including limits and order, and rejects a snapshot that violates
+/// any invariant. Protobuf is not used, because its maps are unordered and its serialization is not deterministic.
 /// </remarks>
 internal static class StateSnapshot
 {
@@ -19,10 +19,11 @@ internal static class StateSnapshot
     /// Writes all snapshot sections that precede the configuration keys, followed by the number of keys.
     /// </summary>
     /// <param name="writeResults">
-    /// Writes a session's stored request results, or records them to be written later. They can be numerous.
+    /// A callback that writes a session's stored request results, either now or later. A session can have many results.
     /// </param>
     /// <param name="writeList">
-    /// Does the same for another large list, such as the audit log. All such lists come after the request results.
+    /// A callback that writes another large list, such as the audit log, either now or later. All such lists come after
+    /// the request results.
     /// </param>
     public static void WriteUpToConfig(
         CoordinationState state, SnapshotWriter writer, Action<RequestTable> writeResults, Action<ILargeList> writeList)

@@ -20,7 +20,8 @@ internal sealed class AuditEventFormatter : IWatchEventFormatter
     {
         if (fields.Has("limit"))
             fields.Reject(ErrorCode.InvalidRequest, "\"limit\" applies only to listings and cannot be used with a watch.");
-        // Last-Event-ID overrides "after", because a reconnecting browser repeats its original parameters.
+        // The Last-Event-ID header overrides the "after" parameter, because a reconnecting browser repeats its original
+        // parameters.
         long? after = fields.NonNegativeNumber("after");
         if (EventStreams.LastEventId(context, fields) is { } last)
             after = last;

@@ -35,7 +35,8 @@ internal sealed class ConfigEventFormatter(bool withPrevious, int groups) : IWat
             FromRevision = fields.PositiveNumber("from"),
             WithPrevious = fields.Choice("previous", "false", "true") == "true",
         };
-        // Last-Event-ID overrides "from", because a reconnecting browser repeats its original parameters.
+        // The Last-Event-ID header overrides the "from" parameter, because a reconnecting browser repeats its original
+        // parameters.
         if (EventStreams.LastEventId(context, fields) is { } last)
             config.FromRevision = last + 1;
         events = new ConfigEventFormatter(config.WithPrevious, groups);

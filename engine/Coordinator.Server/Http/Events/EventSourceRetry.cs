@@ -1,8 +1,8 @@
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Reports a transient error to a browser's EventSource as an event stream that ends immediately, which makes the
-/// browser reconnect. A regular error response would make EventSource give up permanently.
+/// Reports a transient error to a browser's EventSource. The error is sent as an event stream that ends immediately, so
+/// that the browser reconnects. After a regular error response, EventSource would never reconnect.
 /// </summary>
 internal static class EventSourceRetry
 {

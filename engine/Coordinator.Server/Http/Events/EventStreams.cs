@@ -13,8 +13,8 @@ namespace Coordinator.Server.Http;
 internal sealed class EventStreams(
     CheckedGateway gateway, HttpInterfaceOptions options, TimeProvider time, ILogger logger, CancellationToken stopping)
 {
-    // Sending a change to thousands of watchers takes seconds. This semaphore lets only a few streams do that work at a
-    // time, so that other requests do not wait behind all the streams in the thread pool.
+    // Sending a change to thousands of watchers takes seconds. This semaphore limits how many streams format events at
+    // the same time, so that the streams do not fill the thread pool queue and delay other requests.
     private readonly SemaphoreSlim _turns = new(Environment.ProcessorCount);
     private int _open;
 
@@ -107,9 +107,9 @@ internal sealed class EventStreams(
         if (page is null)
             text.AddComment();
         else if (!formatter.IsMidEvent)
-            // Send the error only between events, because inside an unfinished event it would be parsed as the end of
-            // that event. If the stream closes mid-event, the client discards the event and gets the error when it
-            // reconnects.
+            // Send the error only between events. Inside an unfinished event, the client would parse the error as the
+            // end of that event. If the stream closes mid-event, the client discards the event and gets the error after
+            // reconnecting.
             text.AddEvent("error", id: null, ResponseJson.Default.ProblemJson, Problems.ToJson(page.Error, page.Message));
         return [text.TakePiece()];
     }

@@ -61,7 +61,7 @@ internal sealed class WatchReader : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Expected, because this method canceled the watch above.
+            // The cancellation is expected, because this method canceled the watch above.
         }
         await _pages.DisposeAsync();
         _ended.Dispose();

@@ -4,7 +4,8 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// The JSON form of a lock, semaphore, election or lease, with its holders and with its waiters in queue order.
+/// The JSON form of a lock, semaphore, election or lease, including its holders and waiters. The waiters are in queue
+/// order.
 /// </summary>
 internal sealed record HoldingJson(
     string? Kind, string Name, long? Limit, decimal? LockDelaySeconds, IEnumerable<HolderJson> Holders, long? HoldersLeftOut,

@@ -19,8 +19,8 @@ internal static class JsonFormat
     public static DateTimeOffset? Time(long unixMs) => unixMs == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(unixMs);
 
     /// <summary>
-    /// Returns the age of an event in seconds. The wall clock time of the event is used if it was recorded, because an
-    /// age in log time does not grow while the group has no leader.
+    /// Returns the age of an event in seconds. The event's wall-clock time is used if it was recorded. The fallback is
+    /// the cluster's own clock (log time), which stops while the group has no leader.
     /// </summary>
     public static decimal SecondsAgo(long unixMs, long agoUs) =>
         Seconds(unixMs == 0 ? agoUs : Math.Max(0, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() - unixMs) * 1000);

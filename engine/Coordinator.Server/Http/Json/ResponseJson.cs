@@ -5,10 +5,11 @@ namespace Coordinator.Server.Http;
 /// <summary>
 /// The source-generated JSON serializers for all HTTP responses and events. The parameters of each response record
 /// define the names and the order of its JSON properties, so renaming a parameter changes the HTTP API. A null property
-/// is omitted unless it has JsonIgnore with the condition Never.
+/// is omitted unless it is marked with <c>JsonIgnoreCondition.Never</c>.
 /// </summary>
 /// <remarks>
-/// The serialization-only generation mode does not support properties of type object or converters on properties.
+/// The serialization-only generation mode does not support properties of type <c>object</c> or converters on
+/// properties.
 /// </remarks>
 [JsonSourceGenerationOptions(
     GenerationMode = JsonSourceGenerationMode.Serialization, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -32,8 +32,8 @@ internal sealed record StatusJson(
         groups.MinBy(group => group.Durability?.FaultsTolerated ?? int.MinValue)!;
 
     /// <summary>
-    /// Returns the cluster's upgrade status, based on the lowest feature level of all groups. The levels can differ if
-    /// the confirmation of an upgrade was interrupted before it reached every group.
+    /// Returns the cluster's upgrade status, based on the lowest feature level among the groups. The groups can have
+    /// different levels if an upgrade confirmation was interrupted before it reached every group.
     /// </summary>
     private static UpgradeJson? UpgradeOf(GroupStatus[] groups)
     {

@@ -46,8 +46,8 @@ internal static class TransactionJson
                 _ => CompareRelation.Equal,
             },
         };
-        // Only one of these fields is read. If the request has a second one, that field stays unread and validation
-        // rejects it as unknown.
+        // Read only the first comparison field that is present. Any additional comparison field stays unread, so
+        // validation rejects that field as unknown.
         if (fields.Has("version"))
         {
             compare.Version = fields.NonNegativeNumber("version") ?? 0;

@@ -35,8 +35,8 @@ internal static class HttpQueries
     }
 
     /// <summary>
-    /// Reads the X-Raft-Index request header. A caller that sends the index from an earlier response never reads a
-    /// state that is older than that response (safety rule 23).
+    /// Reads the X-Raft-Index request header. A caller can set this header to the log index from an earlier response.
+    /// The caller then never reads a state that is older than that response (safety rule 23).
     /// </summary>
     public static long SeenIndex(HttpContext context, RequestFields fields) =>
         TryReadNumber(context.Request.Headers[HttpResponses.IndexHeader], out long? index)

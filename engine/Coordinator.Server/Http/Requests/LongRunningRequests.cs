@@ -1,9 +1,9 @@
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Counts and limits long-running HTTP requests, which are event streams and acquire requests that wait. Each of them
-/// occupies a connection. Their limit is lower than the silo's connection limit, so that connections remain for
-/// releases and keep-alives. This type is thread-safe.
+/// Counts and limits long-running HTTP requests. Event streams and waiting acquire requests are long-running, and each
+/// such request occupies a connection. The limit is lower than the silo's connection limit, so that some connections
+/// stay available for lock releases and keep-alives. This type is thread-safe.
 /// </summary>
 internal sealed class LongRunningRequests(int maxConnections)
 {

@@ -9,8 +9,9 @@ namespace Coordinator.Server.Http;
 /// that the key must not exist.
 /// </summary>
 /// <remarks>
-/// The preconditions come from If-Match with the key's ETag (its modify revision in quotes), from If-None-Match: *, or
-/// from the fields expectedVersion and expectedRevision.
+/// A precondition can come from an <c>If-Match</c> header, an <c>If-None-Match: *</c> header, or the
+/// <c>expectedVersion</c> and <c>expectedRevision</c> fields. <c>If-Match</c> takes the key's ETag, which is the key's
+/// last modification revision in quotes.
 /// </remarks>
 internal readonly record struct Preconditions(long? Version, long? ModifyRevision)
 {

@@ -239,8 +239,8 @@ internal sealed class RequestFields(Dictionary<string, RequestField> fields, boo
     }
 
     /// <summary>
-    /// Consumes the field and returns true if its value is the string <paramref name="word"/>. Otherwise, the field
-    /// stays unread.
+    /// Marks the field as read and returns true if the field's value is the string <paramref name="word"/>. Otherwise,
+    /// returns false and leaves the field unread.
     /// </summary>
     public bool TryTakeWord(string name, string word) =>
         fields.TryGetValue(name, out RequestField field) && field == new RequestField(FieldKind.Text, word) && fields.Remove(name);

@@ -61,8 +61,9 @@ internal sealed class RequestTarget
     }
 
     /// <summary>
-    /// Removes the path base from the start of the segments. The segments may contain only the end of the path base, if
-    /// a proxy stripped the beginning and the application added it back to the path base.
+    /// Removes the path base from the start of the segments. The segments may contain only the last part of the path
+    /// base. This happens if a proxy stripped a prefix from the URL and the application added that prefix to the path
+    /// base.
     /// </summary>
     /// <returns>
     /// The remaining segments. If no part of the path base matches, all segments are returned, and no route will match

@@ -34,9 +34,9 @@ internal sealed class AccessResource(CheckedGateway gateway)
     /// store the policy with that version.
     /// </summary>
     /// <remarks>
-    /// A group may already have a later version, from a concurrent writer or a restored backup. In that case the policy
-    /// is sent to all groups again with a higher version, so that all groups end up with the same policy. The request
-    /// is safe to retry.
+    /// A group may already have a later policy version because of a concurrent write or a restored backup. In that
+    /// case, this method sends the policy to all groups again with a higher version, so that all groups store the same
+    /// policy. The request is safe to retry.
     /// </remarks>
     private async Task PutAsync(HttpContext context, RequestTarget target)
     {
@@ -97,9 +97,9 @@ internal sealed class AccessResource(CheckedGateway gateway)
     }
 
     /// <summary>
-    /// Checks that every group's feature level supports quotas, and returns an error if one does not. A leader that
-    /// runs an earlier server version would silently drop the policy's quotas. The required feature level guarantees
-    /// that no member of the group runs such a version (safety rule 25).
+    /// Checks that every group's feature level supports quotas, and returns an error if any group's level is too low. A
+    /// leader that runs an earlier server version would silently drop the policy's quotas. The required feature level
+    /// guarantees that no member of the group runs such a version (safety rule 25).
     /// </summary>
     private async Task<ClusterAnswer?> FindQuotaRejectionAsync(HttpContext context)
     {

@@ -38,8 +38,8 @@ internal sealed class AuditResource(CheckedGateway gateway, AccessRejections rej
     }
 
     /// <summary>
-    /// Lists the requests that this silo has rejected. The caller must have the administer permission, which is checked
-    /// by the first Raft group.
+    /// Lists the requests that this silo has rejected. The first Raft group checks that the caller has the
+    /// <c>Administer</c> permission.
     /// </summary>
     private async Task ListRejectionsAsync(HttpContext context, RequestTarget target)
     {

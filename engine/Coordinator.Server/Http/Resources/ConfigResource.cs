@@ -7,8 +7,9 @@ using Microsoft.Net.Http.Headers;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves /v1/config, which lists, watches, reads, writes and deletes configuration keys, compacts their history and
-/// rolls them back. The path after /v1/config/ is the key, and the raw body is the value.
+/// Serves the /v1/config routes, which list, watch, read, write and delete configuration keys. Other routes under this
+/// path compact the key history and roll back keys. The path after /v1/config/ is the key, and the raw body is the
+/// value.
 /// </summary>
 internal sealed class ConfigResource(CheckedGateway gateway, HttpInterfaceOptions options, EventStreams streams)
 {

@@ -13,8 +13,8 @@ internal sealed class HoldingResource(
     CheckedGateway gateway, HttpInterfaceOptions options, HoldingKind kind, EventStreams? streams = null)
 {
     /// <summary>
-    /// The value of "waitSeconds" that waits without a timeout. A keyword is used because a negative number would be
-    /// too easy to send by mistake.
+    /// The "waitSeconds" value that requests a wait without a timeout. The value is a keyword because a caller could
+    /// too easily send a negative number by mistake.
     /// </summary>
     public const string Unbounded = "unbounded";
 
@@ -125,8 +125,8 @@ internal sealed class HoldingResource(
         if (await HttpCommands.ExecuteAsync(context, target, gateway, command, fields) is not { Result: var result })
             return;
         if (command.AcquireLock is not null && result.Outcome != Outcome.Granted)
-            // The wait was canceled, and the cancellation may even have arrived before this acquire request. The
-            // command succeeded without granting anything, so report that the lock was not acquired (safety rule 16).
+            // The wait was canceled, possibly by a cancel request that arrived before this acquire request. The command
+            // succeeded without granting the lock, so report that the lock was not acquired (safety rule 16).
             await Problems.WriteAsync(context, ErrorCode.LockNotAcquired, HoldingText.Of(ErrorCode.LockNotAcquired, command));
         else
             await HttpResponses.WriteAsync(context, ResponseJson.Default.HoldingResultJson, ToJson(name, gateway.SessionsOf(fields), command, result));

@@ -5,8 +5,9 @@ using Coordinator.Server.Access;
 namespace Coordinator.Server.Http;
 
 /// <summary>
-/// Serves the searches by part of a name. /v1/holdings searches locks, semaphores, elections and leases, and /v1/keys
-/// searches configuration keys. Each request has a time limit and returns a cursor from which the search can continue.
+/// Serves the endpoints that search for names containing a given text. /v1/holdings searches locks, semaphores,
+/// elections and leases, and /v1/keys searches configuration keys. Each request has a time limit and returns a cursor
+/// from which the search can continue.
 /// </summary>
 internal sealed class SearchResource(CheckedGateway gateway)
 {

@@ -67,8 +67,8 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         KeepAliveAnswer response = await gateway.KeepAliveAsync(
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
-        // Keep-alives are batched, and their responses carry no log position. Report the group's current position
-        // instead, which is at least as recent as the keep-alive.
+        // Keep-alives are batched, and their responses contain no log position. Report the group's current log position
+        // instead. That position is at least as recent as the keep-alive.
         HttpResponses.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (response.Error != ErrorCode.Ok)
         {

@@ -34,8 +34,8 @@ internal sealed class StatusResource(CheckedGateway gateway)
         HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("live"));
 
     /// <summary>
-    /// Handles the startup check. It behaves like the readiness check until the silo is first ready, and always
-    /// succeeds afterward.
+    /// Handles the startup check. The check behaves like the readiness check until the silo becomes ready for the first
+    /// time. After that, the check always succeeds.
     /// </summary>
     private Task StartedAsync(HttpContext context)
     {

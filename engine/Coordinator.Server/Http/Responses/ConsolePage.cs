@@ -60,8 +60,9 @@ internal static class ConsolePage
                 return Task.CompletedTask;
             case [Folder, var version, .. var path]:
                 string name = string.Join('/', path);
-                // If the version in the URL differs from this silo's, the page came from a silo with a different build.
-                // Serve this silo's file anyway, but do not let the browser cache it under that URL.
+                // If the version in the URL differs from this silo's version, the browser loaded the page from a
+                // silo with a different build. Serve this silo's copy of the file anyway, but do not let the browser
+                // cache it under that URL.
                 return WriteAsync(context, name, Files[name], isKept: version == Version);
             default:
                 context.Response.Headers.Vary = "Accept";

@@ -26,22 +26,22 @@ internal sealed class DatabaseHost : SiloHost
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// How long this instance waits before it tries to become the primary again, after the Raft peers failed to run in
-    /// it. Another instance may take over in the meantime.
+    /// How long this instance waits before trying to become the primary instance again after it failed to run the Raft
+    /// peers. Another instance can take over in the meantime.
     /// </summary>
     private static readonly TimeSpan RejectedPause = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan FaultPause = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long the primary instance must be disconnected from the database before another instance takes over. The
-    /// delay lets the primary keep its role after a brief interruption of all connections, because the primary
-    /// reconnects and reclaims the role immediately.
+    /// How long the primary instance must be disconnected from the database before another instance takes over. If all
+    /// database connections are briefly interrupted, this delay gives the primary time to reconnect and keep its role.
     /// </summary>
     private static readonly TimeSpan MinGone = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How long other instances wait for the primary instance to reconnect after a database failover. They may reach
-    /// the new database server much sooner, but only the primary can verify that no data was lost.
+    /// How long other instances wait for the primary instance to reconnect after a database failover. The other
+    /// instances might reach the new database server much sooner, but only the primary instance can verify that no data
+    /// was lost.
     /// </summary>
     private static readonly TimeSpan MinFailedOver = TimeSpan.FromSeconds(30);
 
@@ -52,8 +52,8 @@ internal sealed class DatabaseHost : SiloHost
     private const int MaxFailures = 3;
 
     /// <summary>
-    /// The minimum interval between status updates to other instances in which only the log positions have changed.
-    /// Other changes are sent immediately.
+    /// The minimum interval between status updates to other instances when only the log positions have changed. Other
+    /// status changes are sent immediately.
     /// </summary>
     private static readonly TimeSpan NumbersInterval = TimeSpan.FromSeconds(5);
 
@@ -160,8 +160,8 @@ internal sealed class DatabaseHost : SiloHost
                 }
                 catch (Exception e) when ((DatabaseConnections.IsFault(e) && !IsEmptied(e)) || e is OperationCanceledException or InvalidOperationException)
                 {
-                    // Wait and reconnect. No request can be served without the database, and Raft peers in this
-                    // instance detect the outage themselves.
+                    // Wait and then reconnect. No request can be served without the database. Any Raft peers that run
+                    // in this instance detect the outage independently.
                     await Task.Delay(Pause, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
             }
@@ -209,8 +209,8 @@ internal sealed class DatabaseHost : SiloHost
                 _formerAddress = table.Address;
             await WaitAsync(table, changed, Task.Delay(Pause));
         }
-        // Stop the Raft peers before giving up the primary role, so that pending requests get an error response and
-        // their senders can retry with the next primary.
+        // Stop the Raft peers before giving up the primary role. Pending requests then get an error response, and the
+        // senders can retry on the next primary instance.
         await StopPeersAsync();
         if (_formerAddress == table.Address)
             await table.LeaveAsync(CancellationToken.None);
@@ -266,8 +266,8 @@ internal sealed class DatabaseHost : SiloHost
         await StopKeepingAsync();
         InstanceLink link = new(table.Connect(primary.Address!.Value), primary.Name, begins: true, _context);
         link.Report(new SiloFacts { Silo = _name, SupportedLevel = _options.Replica.SupportedLevel });
-        // Record the new primary before starting the link, because the status update that the primary sends first is
-        // accepted only from the recorded primary.
+        // Record the new primary instance before starting the link. The primary sends a status update immediately, and
+        // this instance accepts status updates only from the recorded primary.
         _link = link;
         Reach(primary.Name);
         Task running = link.RunAsync();

@@ -24,8 +24,8 @@ internal sealed class InstanceLink
     private static readonly TimeSpan PingInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The time without a response after which the link is considered dead. It is short enough that a new primary
-    /// instance takes over before the sessions of waiting clients expire.
+    /// The time without a response after which the link is considered dead. This timeout is short enough for a new
+    /// primary instance to take over before the sessions of waiting clients expire.
     /// </summary>
     private static readonly TimeSpan DeadAfter = TimeSpan.FromSeconds(4);
 

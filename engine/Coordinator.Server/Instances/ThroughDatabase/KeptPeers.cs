@@ -6,8 +6,8 @@ using Coordinator.Replica;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// The Raft peers that run in this instance while it is the primary instance. All peers run in this process, as in a
-/// single-server installation.
+/// The Raft peers that this application instance runs while it is the primary instance. All peers run in this process,
+/// as in a single-server installation.
 /// </summary>
 internal sealed class KeptPeers : IAsyncDisposable
 {

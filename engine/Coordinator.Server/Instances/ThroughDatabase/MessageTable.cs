@@ -7,13 +7,14 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// Exchanges messages through a database table, for instances that cannot connect to each other directly. Each object
-/// has its own address in the table and lives only as long as its database connections.
+/// Exchanges messages through a database table, for application instances that cannot connect to each other directly.
+/// Each <c>MessageTable</c> object has its own address in the table and is usable only while its database connections
+/// stay open.
 /// </summary>
 /// <remarks>
 /// Messages belong to conversations, which are logical connections between two instances. The messages of a
-/// conversation arrive exactly once and in order, or the conversation ends. A broken database connection may have lost
-/// messages, so it ends all conversations and makes this object unusable.
+/// conversation arrive exactly once and in order, or the conversation ends. If a database connection breaks, messages
+/// might have been lost. All conversations then end, and this object becomes unusable.
 /// </remarks>
 internal sealed class MessageTable : IAsyncDisposable
 {
@@ -103,7 +104,8 @@ internal sealed class MessageTable : IAsyncDisposable
 
     /// <summary>Queues a message.</summary>
     /// <returns>
-    /// A task that completes when the message is in the table, or is canceled if it may not have been written.
+    /// A task that completes when the message has been written to the table. The task is canceled if the write could
+    /// not be confirmed.
     /// </returns>
     public Task Post(MessageSocket from, int number, byte[] message)
     {
@@ -186,8 +188,8 @@ internal sealed class MessageTable : IAsyncDisposable
 
     private async Task ReceiveAsync()
     {
-        // The condition on sent_at lets the index scan skip the entries of old deleted messages, which accumulate while
-        // a long transaction blocks vacuum.
+        // The condition on sent_at lets the index scan skip the index entries of old deleted messages. Such entries
+        // accumulate while a long transaction blocks VACUUM.
         await using NpgsqlCommand take = new(
             """
             WITH taken AS (
@@ -237,9 +239,10 @@ internal sealed class MessageTable : IAsyncDisposable
         {
             if (number != 1)
             {
-                // The message belongs to a conversation that this instance has already ended. Send the end marker
-                // again, because a sender that was paused may have missed it and would then consider this instance
-                // dead. The marker's number is chosen to be unique and to sort after all other messages.
+                // The message belongs to a conversation that this instance has already ended. Send the
+                // end-of-conversation marker again. A paused sender might have missed the first marker and would then
+                // consider this instance dead. The marker's message number is unique and sorts after all other message
+                // numbers.
                 if (message.Length > 0)
                     Post(new MessageSocket(this, conversation, sender), int.MaxValue - number, []);
                 return;

@@ -3,19 +3,20 @@ using Npgsql;
 namespace Coordinator.Server.Instances;
 
 /// <summary>
-/// The database row that identifies the primary instance. When instances communicate through the database, the primary
-/// runs the Raft peers for all of them. The row exists only in that connection mode.
+/// The database row that identifies the primary instance. When application instances communicate through the database,
+/// the primary instance runs the Raft peers for all instances. The row exists only in that connection mode.
 /// </summary>
 /// <remarks>
-/// A takeover succeeds only if the row still names the previous primary. Two instances can still briefly both consider
-/// themselves the primary, but the epoch in the peer's row lets only one of them write.
+/// A takeover succeeds only if the row still names the previous primary. Two instances can briefly both consider
+/// themselves the primary, but the epoch in the peer's row allows only one instance to write.
 /// </remarks>
 /// <param name="Address">
 /// The primary's address in the <see cref="MessageTable"/>, or null if there is no primary.
 /// </param>
 /// <param name="Lives">Whether the primary's database connection is open.</param>
 /// <param name="Timeline">
-/// The PostgreSQL timeline when the instance became the primary. The timeline changes with a database failover.
+/// The PostgreSQL timeline at the time when the instance became the primary. The timeline changes with a database
+/// failover.
 /// </param>
 internal sealed record PrimaryInstance(Guid? Address, string Name, bool Lives, long Timeline)
 {

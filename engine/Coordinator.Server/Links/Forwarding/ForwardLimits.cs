@@ -4,9 +4,9 @@ using Coordinator.Silo.Links;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Limits the number of pending forwarded requests in one direction of a link between two silos. Watches and acquire
-/// requests that wait have a separate limit, so that they cannot block the keep-alives and releases that they depend
-/// on. This type is thread-safe.
+/// Limits the number of pending forwarded requests in one direction of a link between two silos. Watches and waiting
+/// acquire requests have a separate limit. These long-running requests depend on keep-alives and lock releases, and
+/// therefore must not block them. This type is thread-safe.
 /// </summary>
 internal sealed class ForwardLimits(LinkOptions options)
 {

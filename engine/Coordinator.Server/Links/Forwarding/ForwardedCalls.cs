@@ -83,13 +83,13 @@ internal sealed class ForwardedCalls(LinkOutbox outbox, LinkContext context, str
     }
 
     /// <summary>
-    /// Sends a response to the forwarding silo. Some response is always sent, because the client would otherwise wait
-    /// indefinitely.
+    /// Sends a response to the forwarding silo. The method always sends either the response or an error, because the
+    /// client would otherwise wait indefinitely.
     /// </summary>
     /// <remarks>
-    /// A large response that does not fit in the send queue is replaced by an OutcomeUnknown error, which prompts a
-    /// retry. Large responses therefore cannot delay small ones, such as lock grants and keep-alives. They also cannot
-    /// break the link, which carries Raft messages too.
+    /// If a large response does not fit in the send queue, the method sends an OutcomeUnknown error instead, and the
+    /// client retries. Large responses therefore cannot delay small responses, such as lock grants and keep-alives.
+    /// Large responses also cannot break the link, which carries Raft messages too.
     /// </remarks>
     private void Reply(long id, ForwardedAnswer response)
     {

@@ -7,8 +7,8 @@ namespace Coordinator.Server.Links;
 
 /// <summary>Tracks the pending requests that this silo has forwarded to another silo over one link.</summary>
 /// <remarks>
-/// Each request ends exactly once: with its final response, when its caller cancels, or with an error when the link is
-/// lost. No request is ever sent twice (safety rule 15).
+/// Each request ends exactly once. It ends when its final response arrives, when its caller cancels it, or when the
+/// link is lost. A lost link fails the request with an error. No request is ever sent twice (safety rule 15).
 /// </remarks>
 internal sealed class OutgoingForwards(LinkOutbox outbox, LinkOptions options, string silo)
 {

@@ -35,7 +35,9 @@ internal sealed class LinkProofs
         _transcript = transcript;
     }
 
-    /// <summary>Returns the proofs of the same handshake for another secret.</summary>
+    /// <summary>
+    /// Returns a <c>LinkProofs</c> instance for the same handshake that uses a different cluster secret.
+    /// </summary>
     public LinkProofs With(ReadOnlyMemory<byte> secret) => new(secret, _transcript);
 
     public byte[] OfDialer() => Compute("dialer", []);

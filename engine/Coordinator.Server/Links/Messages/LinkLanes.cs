@@ -3,11 +3,11 @@ using Coordinator.Replica;
 
 namespace Coordinator.Server.Links;
 
-/// <summary>The send queues of one link, whose frames are packed together into WebSocket messages.</summary>
+/// <summary>The send queues of one link. Frames from all queues are packed together into WebSocket messages.</summary>
 /// <remarks>
 /// Small frames have priority and are sent in order. Raft append messages, large requests and snapshots each have their
-/// own queue (lane). These three queues take turns filling the half of each message that is reserved for them. As a
-/// result, a large transfer cannot delay a heartbeat, and other traffic cannot starve a snapshot. This type is not
+/// own queue (lane). Half of each message is reserved for these three queues, and they take turns filling that half. As
+/// a result, a large transfer cannot delay a heartbeat, and other traffic cannot starve a snapshot. This type is not
 /// thread-safe.
 /// </remarks>
 internal sealed class LinkLanes
@@ -39,8 +39,8 @@ internal sealed class LinkLanes
             _small.Enqueue((frame, bytes));
     }
 
-    /// <summary>Queues a snapshot. Only one snapshot per peer can be queued.</summary>
-    /// <returns>The snapshot that was dropped for that reason, or null if none was dropped.</returns>
+    /// <summary>Queues a snapshot. At most one snapshot per peer can be queued.</summary>
+    /// <returns>The snapshot that was dropped because of this limit, or null if no snapshot was dropped.</returns>
     public Envelope? Add(Envelope snapshot) => _snapshots.Add(snapshot);
 
     /// <summary>Fills one message with as much queued data as fits.</summary>

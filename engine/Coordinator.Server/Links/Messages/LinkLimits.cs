@@ -32,8 +32,8 @@ internal static class LinkLimits
     public const int PieceOverheadBytes = FrameLimits.HeaderBytes + 32;
 
     /// <summary>
-    /// The minimum free space in a message that is filled with a fragment. Less space stays empty, because such a small
-    /// fragment is not worth its overhead.
+    /// A fragment is added to a message only if at least this many bytes are free. A smaller fragment is not worth its
+    /// overhead.
     /// </summary>
     public const int MinPieceRoom = 4096;
 }

@@ -93,7 +93,9 @@ internal sealed class LinkOutbox
     /// </summary>
     public bool AwaitsPong => !_unconfirmed.IsEmpty;
 
-    /// <summary>Records a pong, which confirms that everything sent before its ping has arrived.</summary>
+    /// <summary>
+    /// Records a pong. The pong confirms that everything sent before the corresponding ping has arrived.
+    /// </summary>
     public void PongReceived(long number)
     {
         while (_unconfirmed.TryPeek(out (Envelope, long Ping) oldest) && oldest.Ping < number)
@@ -192,8 +194,8 @@ internal sealed class LinkOutbox
         _context.Handlers.Unreachable(_silo);
     }
 
-    // Report a failure only if a queued snapshot was replaced. If the new snapshot was dropped instead, a snapshot of
-    // the same Raft term is already on its way, and the sender will get a response to that one.
+    // Report a failure only if a queued snapshot was replaced. If the new snapshot was dropped instead, an earlier
+    // snapshot of the same Raft term is already on its way, and the sender will get a response to the earlier snapshot.
     private void SnapshotGivenUp(Envelope snapshot, bool replaced)
     {
         Interlocked.Decrement(ref _snapshots);

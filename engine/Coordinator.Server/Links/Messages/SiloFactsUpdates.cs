@@ -3,13 +3,13 @@ using Coordinator.Contracts;
 namespace Coordinator.Server.Links;
 
 /// <summary>
-/// Splits the status that a silo publishes to other silos (<see cref="SiloFacts"/>) into incremental updates for one
-/// link. The first updates describe all Raft groups, and later updates describe only the groups that changed.
+/// Splits a silo's published status (<see cref="SiloFacts"/>) into incremental updates for one link. The first updates
+/// describe all Raft groups, and later updates describe only the groups that changed.
 /// </summary>
 /// <remarks>
-/// Each update is small enough not to be fragmented, so the updates arrive in order. <c>AllRun</c>, which means that
-/// the silo has listed all of its peers, becomes true only in the last update. Otherwise, the receiver would consider
-/// the peers in the remaining updates lost.
+/// Each update is small enough to be sent without fragmentation, so the updates arrive in order. The <c>AllRun</c> flag
+/// means that the silo has listed all of its peers. The flag is set only in the last update, because the receiver would
+/// otherwise treat the peers that are not listed yet as lost.
 /// </remarks>
 internal sealed class SiloFactsUpdates
 {

@@ -3,8 +3,10 @@ using Microsoft.Extensions.Hosting;
 
 namespace Coordinator.Configuration.Provider;
 
-/// <summary>Reports an application's state from its lifetime and its own health checks.</summary>
-/// <param name="start">Observes the beginning of startup, or null if it is not observed.</param>
+/// <summary>
+/// Reports an application's state, based on the host's lifetime events and the application's health checks.
+/// </summary>
+/// <param name="start">Detects when the host begins to start, or null if no such detection was registered.</param>
 internal sealed class HostHealth(IHost host, HostStart? start = null)
 {
     /// <summary>

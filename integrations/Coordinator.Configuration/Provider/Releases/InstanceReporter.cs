@@ -6,9 +6,9 @@ namespace Coordinator.Configuration.Provider;
 
 /// <summary>Periodically reports to the cluster which settings this application instance is using.</summary>
 /// <remarks>
-/// A report is sent immediately if a rollout is waiting for it. Otherwise, jitter keeps thousands of instances from
-/// reporting at once. The application never waits for a report. It is not affected if the cluster rejects reports, as a
-/// cluster of an earlier version does.
+/// A report is sent immediately if a rollout is waiting for it. Other reports are delayed by a random jitter, so that
+/// thousands of instances do not report at once. The application never waits for a report. The application is also
+/// unaffected if the cluster rejects reports, which clusters of earlier versions do.
 /// </remarks>
 /// <param name="describe">Creates the current report.</param>
 [SuppressMessage("Reliability", "CA1001", Justification = "The semaphores' wait handles are not used.")]

@@ -118,8 +118,9 @@ internal sealed class ReleaseFollower
     public async Task StartAsync(CoordinatorConfiguration starting,
         ConfigSnapshot former, ReadConsistency consistency, TimeSpan timeout, CancellationToken stopping)
     {
-        // An instance without labels is not targeted by any rollout. It needs the rollouts only to keep them current in
-        // the local cache file, which instances with labels may share.
+        // Skip the read if this instance has no labels and the local cache file contains no rollouts. Rollouts never
+        // target an instance without labels. Such an instance reads rollouts only to update the cache file, which it
+        // may share with instances that have labels.
         if (_labels.Length == 0 && former.Entries.Count == 0)
         {
             Start(former);
@@ -207,9 +208,9 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Reads the rollouts again if they are older than the given settings revision, so that a rollout that has ended is
-    /// not applied on top of newer settings. If the read fails, the application runs without the rollouts until the
-    /// watch on them catches up.
+    /// Reads the rollouts again if they are older than the given settings revision. Otherwise, a rollout that has
+    /// already ended could be applied on top of newer settings. If the read fails, the application runs without
+    /// rollouts until the rollout watch reaches that revision.
     /// </summary>
     public async Task CatchUpAsync(long revision, CancellationToken stopping)
     {
@@ -481,7 +482,8 @@ internal sealed class ReleaseFollower
 
     /// <summary>Validates a rollout against the application's options.</summary>
     /// <param name="hasIt">
-    /// Whether the application started with the rollout, so that its current settings include it.
+    /// Whether the application's current settings already include the rollout, because the rollout was applied at
+    /// startup.
     /// </param>
     /// <returns>The problem, or null if validation passes.</returns>
     private async Task<string?> FindProblemAsync(StoredRelease release, bool hasIt, CancellationToken stopping)
@@ -496,8 +498,8 @@ internal sealed class ReleaseFollower
             MergedSettings other = hasIt ? (await _settings.PreviewAsync(others, stopping).ConfigureAwait(false)).Settings : changed;
             return await Task.Run(async () =>
             {
-                // Validate with the current settings first. Singleton services that the validation creates then capture
-                // the current settings instead of the proposed ones.
+                // Validate with the current settings first. Validation can create singleton services, and those
+                // services must capture the current settings instead of the proposed ones.
                 IReadOnlyList<(string Option, string Problem)> now = await options.FindProblemsAsync().ConfigureAwait(false);
                 IReadOnlyList<(string Option, string Problem)> then = await _settings.SeeAsync(other, options.FindProblemsAsync).ConfigureAwait(false);
                 // Ignore problems that also exist without the rollout.
@@ -600,8 +602,8 @@ internal sealed class ReleaseFollower
     }
 
     /// <summary>
-    /// Returns a string that identifies the known rollouts and their revisions. When it changes, the local cache file
-    /// must be rewritten.
+    /// Returns a string that identifies the known rollouts and their revisions. When the string changes, the local
+    /// cache file must be rewritten.
     /// </summary>
     private string DescribeKept() => string.Join(' ', _known.Entries.Select(entry => $"{entry.Key} {entry.ModifyRevision}"));
 

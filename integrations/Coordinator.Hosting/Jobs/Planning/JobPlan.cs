@@ -7,7 +7,8 @@ namespace Coordinator.Hosting.Planning;
 internal static class JobPlan
 {
     /// <summary>
-    /// The delay within which a run counts as on time. A run that cannot start within it counts as missed.
+    /// The maximum start delay for a job run that counts as on time. A run that cannot start within this delay counts
+    /// as missed.
     /// </summary>
     public static readonly TimeSpan OnTime = TimeSpan.FromMinutes(1);
 
@@ -15,13 +16,14 @@ internal static class JobPlan
     /// <param name="now">The estimated time on the cluster leader's clock.</param>
     public static JobStep Next(JobSchedule schedule, PlanRules rules, JobView job, DateTimeOffset now)
     {
-        // If another schedule is in effect or a run is in progress, wait for an update from the cluster.
+        // Wait for an update from the cluster if a run is in progress or the cluster uses a different schedule than
+        // this instance.
         if (!job.IsInForce || job.IsRunning)
             return JobStep.None;
         WaitingAttempt? waiting = job.Waiting is { } one && (one.IsAskedFor || !job.IsPaused) ? one : null;
         DateTimeOffset? due = job.IsPaused ? null : FindDue(schedule, rules, job, now);
-        // If both a pending attempt and a scheduled run are due, the later one normally replaces the earlier one. With
-        // RunAll, the earlier one runs first.
+        // A pending run (a retry or a manual run) and a scheduled run can both be due. Normally the run with the later
+        // due time replaces the other run. With MissedRuns.RunAll, the run with the earlier due time starts first.
         bool isWaitingFirst = waiting is not null
             && (due is null || (rules.OnMissedRuns == MissedRuns.RunAll ? waiting.Due <= due : waiting.Due >= due));
         if (isWaitingFirst && waiting!.NotBefore <= now)
@@ -43,7 +45,7 @@ internal static class JobPlan
         DateTimeOffset floor = Floor(rules, job);
         if (rules.OnMissedRuns == MissedRuns.RunAll)
         {
-            // All occurrences from before the current schedule took effect count as one run.
+            // Merge all occurrences that precede the time when the current schedule took effect into a single run.
             DateTimeOffset? before = schedule.UpTo(job.InForceSince < now ? job.InForceSince : now);
             DateTimeOffset? first = before > floor ? before : schedule.After(floor);
             return first <= now ? first : null;

@@ -14,8 +14,9 @@ internal sealed class JobSchedule
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The increasingly long time spans that are searched to find a schedule's most recent occurrence. A span is
-    /// searched only if the shorter one contained no occurrence, which keeps the number of examined occurrences small.
+    /// The lookback periods for finding a schedule's most recent occurrence, from shortest to longest. A longer period
+    /// is searched only if the previous period contained no occurrence. This keeps the number of examined occurrences
+    /// small.
     /// </summary>
     private static readonly TimeSpan[] Windows =
         [TimeSpan.FromMinutes(1), TimeSpan.FromHours(1), TimeSpan.FromDays(1), TimeSpan.FromDays(32), TimeSpan.FromDays(366), TimeSpan.FromDays(40 * 366)];
@@ -69,8 +70,8 @@ internal sealed class JobSchedule
     public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
 
     /// <summary>
-    /// Finds the last occurrence by searching forward from an earlier time. The backward search of Cronos gives
-    /// different results when daylight saving skips an hour.
+    /// Finds the last occurrence by searching forward from an earlier time. The backward search of the Cronos library
+    /// is not used, because it gives different results when daylight saving skips an hour.
     /// </summary>
     private DateTimeOffset? Last(CronExpression cron, DateTimeOffset time)
     {
@@ -123,8 +124,8 @@ internal sealed class JobSchedule
             {
                 return CronExpression.Parse(text, format);
             }
-            // The expression contains the H (hash) character, which needs a seed. The seed is passed only in this case,
-            // because it would also randomize macros such as "@daily".
+            // The cron expression contains the H (hash) character, which needs a seed. The seed is passed only for such
+            // expressions, because a seed would also randomize macros such as "@daily".
             catch (MissingSeedException)
             {
                 return CronExpression.Parse(text, format, SeedOf(job));

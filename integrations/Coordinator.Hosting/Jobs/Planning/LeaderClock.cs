@@ -3,13 +3,14 @@ using Coordinator.Contracts;
 namespace Coordinator.Hosting.Planning;
 
 /// <summary>
-/// Estimates how far the clock of the cluster's leader is behind this instance's clock. The leader rejects a run that
-/// is not due yet on its own clock. This class is thread-safe.
+/// Estimates how far the cluster leader's clock is behind this instance's clock. The leader rejects a job run that is
+/// not yet due according to the leader's clock. This class is thread-safe.
 /// </summary>
 /// <remarks>
-/// The offset is inferred. A rejected start shows that the leader's clock is behind, and a started run gives an upper
-/// bound for the offset. A leader's clock that is ahead is ignored, so that no run starts early by either clock. The
-/// estimate expires after a while, because clocks are adjusted and the leader changes.
+/// The offset is inferred from attempts to start runs. A rejected attempt shows that the leader's clock is behind, and
+/// a successful attempt gives an upper bound for the offset. If the leader's clock is ahead, the offset is ignored, so
+/// that no run starts early on either clock. The estimate expires after a while, because clocks can be adjusted and the
+/// leader can change.
 /// </remarks>
 internal sealed class LeaderClock
 {

@@ -5,10 +5,11 @@ using Coordinator.Simulation.Invariants;
 namespace Coordinator.Tests.State;
 
 /// <summary>
-/// Checks the guarantees that are visible to clients, using only what clients can observe. It applies the simulator's
-/// lock invariants, and checks that no request is executed twice or granted after it was canceled.
+/// Checks the guarantees that are visible to clients, using only what clients can observe. This class applies the
+/// simulator's lock invariants. It also checks that no request is executed twice and that no canceled request is
+/// granted.
 /// </summary>
-internal sealed class DurabilityMarker
+internal sealed class GuaranteeObserver
 {
     private readonly HoldingLedger _ledger = new() { Level = FeatureLevels.Known };
     private readonly HoldingsEndInTime _inTime;
@@ -19,7 +20,7 @@ internal sealed class DurabilityMarker
     private long _revision;
     private int _endedSince;
 
-    public DurabilityMarker()
+    public GuaranteeObserver()
     {
         _inTime = new HoldingsEndInTime(_ledger);
         Invariant[] promises =
