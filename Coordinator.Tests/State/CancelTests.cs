@@ -125,7 +125,7 @@ public sealed class CancelTests
     {
         _group.Release(_a, "x");
         long token = _group.Acquire(_b, "x", request: 1).Result.Token;
-        _group.Put("k", "v", _b, request: 2, responded: 2);
+        _group.Put("k", "v", _b, request: 2, answeredBelow: 2);
 
         Group.IsGranted(_group.Cancel(_b, target: 1), token);
         Group.IsCancelled(_group.Cancel(_b, target: 1, release: true), token);
@@ -190,7 +190,7 @@ public sealed class CancelTests
     public void Cancel_with_a_stale_request_id_is_rejected()
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 5);
-        _group.Put("k", "v", _b, request: 6, responded: 3);
+        _group.Put("k", "v", _b, request: 6, answeredBelow: 3);
 
         Group.IsRejected(_group.Cancel(_b, target: 5, request: 2), ErrorCode.RequestIdStale);
         Assert.Single(_group.Lock("x")!.Waiters);
@@ -201,7 +201,7 @@ public sealed class CancelTests
     {
         _group.Acquire(_b, "x", Group.Unbounded, request: 1);
         long wait = _group.LastIndex;
-        _group.Put("k", "v", _b, request: 2, responded: 2);
+        _group.Put("k", "v", _b, request: 2, answeredBelow: 2);
 
         Group.IsCancelled(_group.Cancel(_b, target: 1));
         _group.WaitEnded(wait, Outcome.Cancelled);

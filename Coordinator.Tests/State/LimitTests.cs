@@ -66,7 +66,7 @@ public sealed class LimitTests
         Group.IsRejected(group.Put("k", "3", a, request: 3), ErrorCode.TooManyOpenRequests);
         Assert.Equal(2, group.State.Revision);
 
-        Assert.Equal(3, group.Put("k", "3", a, request: 3, responded: 2).Result.Revision);
+        Assert.Equal(3, group.Put("k", "3", a, request: 3, answeredBelow: 2).Result.Revision);
     }
 
     [Fact]

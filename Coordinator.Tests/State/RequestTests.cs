@@ -96,7 +96,7 @@ public sealed class RequestTests
     public void Request_id_below_AnsweredBelow_is_rejected_and_not_executed()
     {
         _group.Put("k", "1", _a, request: 1);
-        _group.Put("k", "2", _a, request: 2, responded: 2);
+        _group.Put("k", "2", _a, request: 2, answeredBelow: 2);
 
         Group.IsRejected(_group.Put("k", "1", _a, request: 1), ErrorCode.RequestIdStale);
         Assert.Equal(2, _group.State.Revision);
@@ -105,8 +105,8 @@ public sealed class RequestTests
     [Fact]
     public void AnsweredBelow_never_decreases()
     {
-        _group.Put("k", "1", _a, request: 5, responded: 5);
-        _group.Put("k", "2", _a, request: 6, responded: 1);
+        _group.Put("k", "1", _a, request: 5, answeredBelow: 5);
+        _group.Put("k", "2", _a, request: 6, answeredBelow: 1);
 
         Group.IsRejected(_group.Put("k", "3", _a, request: 4), ErrorCode.RequestIdStale);
     }
@@ -114,7 +114,7 @@ public sealed class RequestTests
     [Fact]
     public void Request_whose_AnsweredBelow_exceeds_its_own_id_is_stale()
     {
-        Group.IsRejected(_group.Put("k", "1", _a, request: 1, responded: 2), ErrorCode.RequestIdStale);
+        Group.IsRejected(_group.Put("k", "1", _a, request: 1, answeredBelow: 2), ErrorCode.RequestIdStale);
         Assert.Equal(0, _group.State.Revision);
     }
 
@@ -209,7 +209,7 @@ public sealed class RequestTests
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "y", request: 1), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_b, "x", request: 1), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 0), out _));
-        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 1, responded: 2), out _));
+        Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(_a, "x", request: 1, answeredBelow: 2), out _));
         Assert.False(_group.State.TryGetStoredResult(Group.AcquireCommand(999, "x", request: 1), out _));
     }
 }

@@ -69,7 +69,7 @@ public sealed class SnapshotTests
         var group = new Group();
         long a = group.Create(nonce: nonce);
         long b = group.Create();
-        long token = group.Acquire(a, "x", request: 4, responded: 3).Result.Token;
+        long token = group.Acquire(a, "x", request: 4, answeredBelow: 3).Result.Token;
         group.Acquire(b, "x", Group.Unbounded, request: 1);
         long wait = group.LastIndex;
         group.Cancel(b, target: 2);
@@ -211,7 +211,7 @@ public sealed class SnapshotTests
         long c = group.Create(ttl: 60 * Group.Second);
         group.Acquire(a, "x", request: 1);
         group.Acquire(b, "x", 25 * Group.Second, request: 1);
-        group.Acquire(c, "x", Group.Unbounded, request: 3, responded: 2);
+        group.Acquire(c, "x", Group.Unbounded, request: 3, answeredBelow: 2);
         group.Acquire(c, "y", request: 5);
         group.Acquire(a, "y", 5 * Group.Second);
         group.Acquire(b, "y", Group.Unbounded);
