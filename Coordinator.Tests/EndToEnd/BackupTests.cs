@@ -159,6 +159,17 @@ public sealed class BackupTests
     public async Task Invalid_arguments_print_the_usage(params string[] words) =>
         Assert.Contains("snapshot save FILE", await RunAsync(ExitCode.BadOptions, words), StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("recover", "plan", "--data", "a", "--data")]
+    [InlineData("recover", "rebuild", "file", "--all", "--data", "a", "--data")]
+    public async Task Coordctl_rejects_a_repeated_recover_option_without_a_value(params string[] words)
+    {
+        ControlResult result = await new ControlProgram("").RunAsync(words);
+
+        Assert.Equal(2, result.Code);
+        Assert.Contains("--data requires a value", result.Error, StringComparison.Ordinal);
+    }
+
     // Deletes two of the three peers from the database, as a lost disk would. The server is stopped, so this method
     // starts its private PostgreSQL temporarily.
     private static async Task LosePeersAsync(SiloHome home)

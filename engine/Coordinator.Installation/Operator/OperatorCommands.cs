@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using System.Globalization;
 using Coordinator.Client.Connection;
 using Coordinator.Peers.Startup;
@@ -65,6 +64,23 @@ internal static class OperatorCommands
         : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int group) ? group
         : throw new StartupException(ExitCode.BadOptions, $"--group is \"{text}\", but must be a group number (0 or greater).");
 
+    /// <summary>
+    /// Makes a command reject a repeated option without a value, as in "--data a --data". System.CommandLine accepts
+    /// that, and a recovery would silently omit a server.
+    /// </summary>
+    public static Command RequireOptionValues(Command command)
+    {
+        foreach (Option<string[]> option in command.Options.OfType<Option<string[]>>())
+        {
+            option.Validators.Add(result =>
+            {
+                if (result.Tokens.Count < result.IdentifierTokenCount)
+                    result.AddError($"{option.Name} requires a value.");
+            });
+        }
+        return command;
+    }
+
     /// <summary>Runs a command.</summary>
     /// <exception cref="StartupException">The command is invalid or has failed.</exception>
     internal static Task RunAsync(string[] args, CancellationToken stopping)
@@ -77,18 +93,14 @@ internal static class OperatorCommands
         RecoverOptions recover = new($"Specify at least one remaining server. Usage:\n\n{OperatorCommands.Commands}");
         Command root = new("coordinator")
         {
-            new Command("snapshot") { new Command("save") { path, url, group, all }, new Command("show") { path } },
+            new Command("snapshot") { RequireOptionValues(new Command("save") { path, url, group, all }), new Command("show") { path } },
             new Command("recover") { recover.AddTo(new Command("plan") { yes }, group), recover.AddTo(new Command("rebuild") { path, yes }, group) },
             new Command("certificates") { path, names },
             new Command("health") { names },
         };
         ParseResult parsed = root.Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
-        // System.CommandLine accepts a repeated option that has no value, as in "--data a --data". Reject such a
-        // command line, because the recovery would otherwise silently omit a server.
-        bool lacksValue = parsed.CommandResult.Children.OfType<OptionResult>()
-            .Any(result => result.Option is Option<string[]> && result.Tokens.Count < result.IdentifierTokenCount);
         // Never show System.CommandLine's error messages, because they quote arguments that may contain a password.
-        return (parsed.Errors.Count == 0 && !lacksValue ? parsed.CommandResult.Command.Name : null) switch
+        return (parsed.Errors.Count == 0 ? parsed.CommandResult.Command.Name : null) switch
         {
             "save" when !Target().StartsWith("--", StringComparison.Ordinal) => SnapshotSaveCommand.SaveAsync(
                 Target(), GroupOf(Last(group), parsed.GetValue(all)) ?? (parsed.GetValue(all) ? null : 0), Last(url) ?? ListenAddress.Default,

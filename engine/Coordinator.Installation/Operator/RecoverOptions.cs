@@ -29,7 +29,7 @@ internal sealed class RecoverOptions(string noSilosMessage)
     {
         foreach (Option option in (Option[])[.. _silos, group, _all])
             command.Add(option);
-        return command;
+        return OperatorCommands.RequireOptionValues(command);
     }
 
     /// <summary>Creates the recovery command from the parsed arguments.</summary>
