@@ -19,6 +19,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Control;
 
 /// <summary>Tests the coordctl commands for settings files, operator tasks and shell integration.</summary>
+[Trait("Category", "Slow")]
 public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<ServedGroup>, IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("coordctl-").FullName;
@@ -271,7 +272,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task An_unresponsive_server_leaves_time_to_try_the_other_endpoints()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
@@ -285,7 +285,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Lease_acquire_exits_with_the_unknown_outcome_code_if_the_server_does_not_respond()
     {
         using TcpListener unresponsive = new(IPAddress.Loopback, 0);
@@ -310,7 +309,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Past_values_and_lock_holders_can_be_queried_by_time()
     {
         CoordinatorConfiguration configuration = group.Client.Configuration;
@@ -395,7 +393,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    [Trait("Category", "Slow")]
     public async Task A_command_is_resolved_through_PATH_and_not_from_the_current_directory(bool hasOthers)
     {
         string path = Directory.CreateDirectory(Path.Combine(_folder, "bin")).FullName;
@@ -414,7 +411,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task With_a_minimum_hold_time_only_the_first_of_several_machines_runs_the_command()
     {
         string[] job = ["lock", "jobs/once", "--at-least", "10m", "--", "true"];
@@ -438,7 +434,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
 
     /// <summary>Simulates two machines that run the same crontab line.</summary>
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_cron_job_runs_on_a_second_machine_only_if_the_first_machine_dies()
     {
         string report = Path.Combine(_folder, "report"), done = Path.Combine(_folder, "done");
@@ -478,7 +473,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_job_that_exceeds_its_time_limit_is_terminated_and_its_command_fails()
     {
         string[] line = ["job", "run", "reports/slow", "--schedule", "@daily", "--time-limit", "300ms", "--", "sleep", "600"];
@@ -615,7 +609,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData("token", "ls")]
     [InlineData("holders")]
-    [Trait("Category", "Slow")]
     public async Task Without_a_quorum_the_error_reports_NoQuorum_and_does_not_blame_the_endpoint(params string[] words)
     {
         HttpMemoryGateway leaderless = new()
@@ -663,7 +656,6 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    [Trait("Category", "Slow")]
     public async Task A_running_command_survives_token_revocation_only_if_its_token_file_has_a_new_token(bool isReplaced)
     {
         const string Operator = "crd_operator-of-this-test";

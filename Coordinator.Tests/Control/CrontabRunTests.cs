@@ -11,6 +11,7 @@ namespace Coordinator.Tests.Control;
 /// time.
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1001", Justification = "DisposeAsync disposes of it.")]
+[Trait("Category", "Slow")]
 public sealed class CrontabRunTests : IAsyncLifetime
 {
     private const string Job = "reports/nightly";

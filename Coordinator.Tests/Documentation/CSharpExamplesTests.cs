@@ -10,6 +10,7 @@ namespace Coordinator.Tests.Documentation;
 /// use the using directives of earlier blocks and the types of all blocks on its page. Every block except the first
 /// can also use the variables in <see cref="Variables"/>.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class CSharpExamplesTests
 {
     private static readonly SyntaxTree ImplicitUsings = CSharpSyntaxTree.ParseText("""

@@ -93,7 +93,7 @@ public sealed partial class CommandExamplesTests(ServedGroup group) : IClassFixt
         + "|config (get|put|rm|ls|history|diff|rollback|releases|instances)|access (get|me)|token ls)")]
     private static partial Regex SelfContained();
 
-    /// <summary>Matches commands that name another server, a file or a shell variable, or that read standard input.</summary>
+    /// <summary>Matches commands that need another server, a file, a shell variable or standard input.</summary>
     [GeneratedRegex(@" (-e|--endpoint|--url|--ca|--token-file|--file)\b|\$|^config put \S+( --|$)")]
     private static partial Regex NeedsMore();
 }

@@ -8,6 +8,7 @@ namespace Coordinator.Tests.EndToEnd;
 /// </summary>
 [Collection(RunningSiloCollection.Name)]
 [Trait("Category", "Processes")]
+[Trait("Category", "Slow")]
 public sealed class HoldingClientTests(RunningSilo running)
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
@@ -81,7 +82,6 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Locks_support_reentry_and_a_maximum_hold_time()
     {
         SiloHome home = running.Home;
@@ -195,7 +195,6 @@ public sealed class HoldingClientTests(RunningSilo running)
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Automatically_renewed_leases_stay_held_and_manual_leases_expire_without_renewal()
     {
         SiloHome home = running.Home;

@@ -16,6 +16,7 @@ namespace Coordinator.Tests.Fences;
 /// Tests that a <c>SaveChanges</c> call in Entity Framework Core checks the lock's fencing token in the database when
 /// the call is inside a <c>FenceSaveChanges</c> scope.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest(server)
 {
     private static readonly HeldLock Paused = new(33, "orders/42");
@@ -474,7 +475,6 @@ public sealed class EntityFrameworkFenceTests(PostgresServer server) : FenceTest
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_save_blocked_by_another_transaction_uses_the_command_timeout_of_the_context()
     {
         await using NpgsqlConnection first = await Source.OpenConnectionAsync();

@@ -18,6 +18,7 @@ namespace Coordinator.Tests.Integrations;
 /// Tests the web console and the HTTP API when they are mapped into an application's ASP.NET Core pipeline and
 /// protected by its authorization.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationConsoleTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string UserHeader = "X-User";

@@ -15,6 +15,7 @@ namespace Coordinator.Tests.Integrations;
 /// tools. Every application instance starts with an empty data folder, so it can detect a copy only from the database
 /// itself.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationCopyTests(PostgresServer server) : InApplicationTest(server)
 {
     private const int Renewed = 3049;
@@ -28,13 +29,11 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     [Theory]
     [InlineData(InstanceConnections.Direct)]
     [InlineData(InstanceConnections.ThroughDatabase)]
-    [Trait("Category", "Slow")]
     public Task Fencing_tokens_do_not_repeat_after_pg_restore(InstanceConnections connections) => RestoreDumpAsync(connections);
 
     [Theory]
     [InlineData("coordinator*")]
     [InlineData("coordinator")]
-    [Trait("Category", "Slow")]
     public async Task Fencing_tokens_do_not_repeat_after_a_data_only_restore(string schemas)
     {
         IHost instance = await StartInstanceAsync();
@@ -105,7 +104,6 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Fencing_tokens_do_not_repeat_after_restoring_a_dump_of_an_earlier_version()
     {
         IHost instance = await StartInstanceAsync();
@@ -186,7 +184,6 @@ public sealed class InApplicationCopyTests(PostgresServer server) : InApplicatio
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_released_lease_extends_the_grace_period_after_a_database_restore()
     {
         IHost instance = await StartInstanceAsync();

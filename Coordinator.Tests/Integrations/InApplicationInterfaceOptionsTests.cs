@@ -14,6 +14,7 @@ namespace Coordinator.Tests.Integrations;
 /// <summary>
 /// Tests that the client of an application that hosts Coordinator honors <c>SecretKeys</c> and <c>CheckedPrefixes</c>.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationInterfaceOptionsTests(PostgresServer server) : InApplicationTest(server)
 {
     private const string Key = "secrets/Shop/Password";

@@ -22,10 +22,10 @@ namespace Coordinator.Tests.Integrations;
 /// Tests that Coordinator, when hosted in an application, authenticates to the database in the same way as the
 /// application's own data source.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class InApplicationLoginTests(PostgresServer server) : InApplicationTest(server)
 {
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_password_rotated_by_a_password_provider_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS renewed; CREATE ROLE renewed LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO renewed");
@@ -47,7 +47,6 @@ public sealed class InApplicationLoginTests(PostgresServer server) : InApplicati
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_password_changed_in_the_configuration_is_used_for_new_connections()
     {
         await ExecuteAsync($"DROP ROLE IF EXISTS rotated; CREATE ROLE rotated LOGIN PASSWORD 'first'; GRANT CREATE ON DATABASE {Database} TO rotated");

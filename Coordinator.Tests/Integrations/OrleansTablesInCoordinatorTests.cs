@@ -13,6 +13,7 @@ namespace Coordinator.Tests.Integrations;
 /// Tests the contracts of the Orleans membership table, reminder table and grain directory. The silos are built but
 /// never started.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class OrleansTablesInCoordinatorTests(ServedGroup group) : IClassFixture<ServedGroup>, IAsyncLifetime
 {
     private static readonly DateTime Noon = new(2026, 5, 4, 12, 0, 0, DateTimeKind.Utc);

@@ -17,6 +17,7 @@ namespace Coordinator.Tests.Integrations;
 /// Tests settings rollouts. First, the affected application instances validate the new settings. The rollout then goes
 /// to the canaries, which are the instances with a given label. If a canary becomes unhealthy, the rollout is dropped.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper output) : IClassFixture<ServedGroup>, IDisposable
 {
     private static readonly TimeSpan WaitTimeout = ServedGroup.WaitTimeout;
@@ -62,7 +63,6 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_rollout_reaches_only_labeled_instances_until_it_is_published()
     {
         await Stored.PutAsync("first/Shop/Items", "5");
@@ -180,7 +180,6 @@ public sealed class SettingsReleaseTests(ServedGroup group, ITestOutputHelper ou
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_rollout_is_dropped_automatically_when_a_canary_becomes_unhealthy()
     {
         await Stored.PutAsync("ill/Shop/Items", "5");

@@ -15,6 +15,7 @@ namespace Coordinator.Tests.Orleans;
 /// <summary>
 /// Tests the table in the grain directory database in which silos store the durability markers of their peers.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageTest(server)
 {
     private static readonly Guid StorageId = Guid.NewGuid();

@@ -17,6 +17,7 @@ namespace Coordinator.Tests.Peers;
 /// Tests rows that were edited manually and have valid checksums. Only the comparison of replica states can detect such
 /// an edit (safety rule 9).
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class AlteredRowTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private static readonly PeerKey AlteredPeer = new(0, new PeerId(3));

@@ -15,6 +15,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>
 /// Tests how silos bootstrap a cluster, even if some of them stop partway, and how a request reaches the leader's silo.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
@@ -71,7 +72,6 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_silo_that_stopped_before_joining_the_new_cluster_joins_after_a_restart()
     {
         // The bootstrapping silo stores the cluster. All silos stop before any other silo learns of it.
@@ -275,7 +275,6 @@ public sealed class ClusterGroupTests(PostgresServer server) : IClassFixture<Pos
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_silo_that_lost_its_peer_serves_watches_through_the_leader_even_when_the_leader_changes()
     {
         _silos.LeaderTimeout = TimeSpan.FromSeconds(3);

@@ -10,6 +10,7 @@ using Npgsql;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests three groups on three silos, each silo with its own database.</summary>
+[Trait("Category", "Slow")]
 public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 3;
@@ -77,7 +78,6 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Leaders_are_not_rebalanced_across_silos_while_a_voter_is_down()
     {
         ConcurrentDictionary<int, int> events = [];
@@ -119,7 +119,6 @@ public sealed class ClusterGroupsTests(PostgresServer server) : IClassFixture<Po
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_silo_that_lost_its_database_runs_no_peers_until_its_lost_peers_are_replaced()
     {
         await _silos.StartAsync(SilosInMemory.Ids);

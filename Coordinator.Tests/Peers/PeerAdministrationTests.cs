@@ -15,6 +15,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests operator requests to an embedded group on a real PostgreSQL database.</summary>
+[Trait("Category", "Slow")]
 public sealed class PeerAdministrationTests(PostgresServer server) : EmbeddedGroupScenario(server)
 {
     private const int FollowerUnresponsive = 3010;

@@ -12,6 +12,7 @@ namespace Coordinator.Tests.Peers;
 /// <summary>
 /// Tests how silos restore a two-group cluster from snapshot files, including interruptions and mismatched options.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<PostgresServer>, IAsyncLifetime
 {
     private const int Groups = 2;
@@ -51,7 +52,6 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Silos_with_different_restore_options_do_not_bootstrap_until_the_options_match()
     {
         await _silos.StartAsync("a", "b");
@@ -138,7 +138,6 @@ public sealed class RestoredClusterTests(PostgresServer server) : IClassFixture<
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task Restore_is_repeated_after_a_database_loss_only_if_no_other_silo_has_joined()
     {
         _silos.ReportClusterOnly("a");

@@ -6,6 +6,7 @@ using Google.Protobuf;
 namespace Coordinator.Tests.Peers;
 
 /// <summary>Tests membership changes of a cluster when silos crash during the change.</summary>
+[Trait("Category", "Slow")]
 public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMembershipScenario(server)
 {
     private readonly Guid _nonce = Guid.NewGuid();
@@ -157,7 +158,6 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_learner_whose_database_is_lost_is_removed_and_a_retry_creates_a_new_learner()
     {
         (_, string other) = await LeaderAndOtherAsync();
@@ -172,7 +172,6 @@ public sealed class SiloMembershipFailureTests(PostgresServer server) : SiloMemb
     }
 
     [Fact]
-    [Trait("Category", "Slow")]
     public async Task A_peer_on_an_offline_silo_is_never_considered_lost()
     {
         (_, string other) = await LeaderAndOtherAsync();

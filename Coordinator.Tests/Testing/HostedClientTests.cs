@@ -11,6 +11,7 @@ using Microsoft.Extensions.Logging;
 namespace Coordinator.Tests.Testing;
 
 /// <summary>Tests applications that create their own client and connect it to the test cluster.</summary>
+[Trait("Category", "Slow")]
 public sealed class HostedClientTests
 {
     [Fact]

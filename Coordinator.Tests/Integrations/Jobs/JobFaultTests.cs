@@ -5,6 +5,7 @@ using Coordinator.Testing;
 namespace Coordinator.Tests.Integrations.Jobs;
 
 /// <summary>Tests scheduled jobs when application instances or the cluster become unavailable.</summary>
+[Trait("Category", "Slow")]
 public sealed class JobFaultTests : JobTest
 {
     [Theory]
