@@ -409,7 +409,7 @@ public sealed class ReplicaMachine
         }
         else
         {
-            WentBack($"The database was rolled back: it stores activation {stored}, but another peer has seen activation {_epochs.ExpectedEpoch}.");
+            WentBack($"The database was rolled back: it stores activation {stored}, but activation {_epochs.ExpectedEpoch} is known to exist.");
         }
     }
 
