@@ -27,7 +27,7 @@ internal interface IPeersHereService : IGrainService
     /// Makes the called silo try to connect to a third silo, to confirm that the third silo's process has exited.
     /// </summary>
     /// <param name="silo">The silo to check, formatted with <see cref="SiloAddress.ToParsableString"/>.</param>
-    /// <returns><see langword="true"/> if the called silo also gets a "connection refused" error.</returns>
+    /// <returns><see langword="true"/> if the called silo also finds the port of that silo closed.</returns>
     [Alias("IsDeserted")]
     [ResponseTimeout("00:00:03")]
     Task<bool> IsDesertedAsync(string silo);

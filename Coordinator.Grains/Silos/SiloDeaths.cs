@@ -6,7 +6,7 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>
-/// Declares a silo dead when connecting to it fails with "connection refused" and the failure is confirmed.
+/// Declares a silo dead after confirming that its port is closed (<c>ECONNREFUSED</c>).
 /// </summary>
 /// <remarks>
 /// Invariant: a second silo must confirm the failure, unless the failed silo's process ran on this machine and has

@@ -9,7 +9,7 @@ internal static class SiloEndpoint
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Returns whether connecting fails with "connection refused". This does not prove that the silo has exited,
+    /// Returns whether the port is closed (<c>ECONNREFUSED</c>). This does not prove that the silo has exited,
     /// because a firewall can cause the same error, and an address such as 127.0.0.1 can refer to the wrong machine. A
     /// timeout proves nothing, because a paused silo does not respond either.
     /// </summary>

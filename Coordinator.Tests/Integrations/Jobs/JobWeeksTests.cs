@@ -101,7 +101,7 @@ public sealed class JobWeeksTests(ITestOutputHelper output) : IAsyncLifetime
             output.WriteLine(
                 $"{onLostRun}: {starts.Length} due runs, {starts.Count(count => count == 1)} started once and "
                 + $"{starts.Count(count => count > 1)} again, {lost} lost; "
-                + $"{ledgers.Sum(ledger => ledger.Accepted)} writes accepted, {ledgers.Sum(ledger => ledger.Rejected)} refused, "
+                + $"{ledgers.Sum(ledger => ledger.Accepted)} writes accepted, {ledgers.Sum(ledger => ledger.Rejected)} rejected, "
                 + $"{ledgers.Sum(ledger => ledger.AcceptedLate)} late ones accepted; latest start after "
                 + $"{ledgers.Max(ledger => ledger.WorstDelay).TotalSeconds:F2} s, "
                 + $"and {ledgers.Max(ledger => ledger.WorstAfterOutage).TotalSeconds:F0} s with the outages of {Outage.TotalMinutes} minutes");
