@@ -55,6 +55,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
         Sessions = new CoordinatorSessions(_groups);
         Configuration = new CoordinatorConfiguration(_groups);
         Jobs = new CoordinatorJobs(_groups);
+        Partitions = new CoordinatorPartitions(this);
         Cluster = new CoordinatorCluster(_groups);
     }
 
@@ -69,6 +70,7 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
         Sessions = null!;
         Configuration = null!;
         Jobs = null!;
+        Partitions = null!;
         Cluster = null!;
     }
 
@@ -103,6 +105,9 @@ public class CoordinatorClient : IAsyncDisposable, IDisposable
     /// Gets the operations for scheduled jobs. Each run of a job is started by only one instance of the application.
     /// </summary>
     public virtual CoordinatorJobs Jobs { get; }
+
+    /// <summary>Gets the operations for inspecting partitioned services.</summary>
+    public virtual CoordinatorPartitions Partitions { get; }
 
     /// <summary>
     /// Gets the operations for inspecting and changing the members (peers) of the cluster's Raft groups.

@@ -47,6 +47,7 @@ internal sealed record FenceAssertion(string[] Resources, long Token, long Floor
             // collisions, because valid lock names have no empty segment.
             SemaphoreHandle => [$"semaphore//{handle.Name}"],
             LeadershipHandle => [$"election//{handle.Name}"],
+            PartitionHandle partition => [partition.LockName],
             _ => [handle.Name],
         };
         return new FenceAssertion(resources, handle.FencingToken, handle.Floor) { Holder = handle };

@@ -1,0 +1,148 @@
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Decides what one member publishes and plans. The machine is pure: its driver reports inputs, calls
+/// <see cref="Advance"/> and performs the steps. Invariant: at most one write is in flight.
+/// </summary>
+internal sealed class MemberMachine(string service, string id, string name, PartitionSettings settings)
+{
+    /// <summary>
+    /// The delay before a write is retried. Each member also waits this long for every older member to write a needed
+    /// plan, so that a paused member delays planning only briefly.
+    /// </summary>
+    private static readonly TimeSpan WriteDelay = TimeSpan.FromSeconds(1);
+
+    private readonly string _key = PartitionKeys.MembersOf(service) + id;
+    private readonly Dictionary<string, (long Joined, MemberRecord Record)> _members = [];
+    private Dictionary<ulong, string> _plan = [];
+    private Dictionary<ulong, string>? _proposal;
+    private PartitionSet? _known;
+    private long _planRevision;
+    private int _rank;
+    private bool _isLoaded, _isChanged, _isRecordStale, _isWriting, _isStopping, _hasLeft, _isSettled;
+    private TimeSpan _settlesAt, _proposedAt, _memberWriteAt, _planWriteAt;
+    private int _unplanned;
+    private TimeSpan? _unassignedSince;
+
+    public PartitionOwner Owner { get; } = new(settings);
+
+    public bool IsStopped => _hasLeft && !_isWriting && Owner.IsEmpty;
+
+    /// <summary>The time at which <see cref="Advance"/> must be called even without an input.</summary>
+    public TimeSpan NextDue { get; private set; } = TimeSpan.MaxValue;
+
+    public PartitionStatus StatusAt(TimeSpan now) =>
+        new(Owner.Owned, _members.Count, _unplanned + Owner.Missing, now - (_unassignedSince ?? now), Owner.Overdue);
+
+    public void SetPartitions(PartitionSet known)
+    {
+        if (_known is null || !_known.Names.SequenceEqual(known.Names))
+            (_known, _isChanged, _isRecordStale) = (known, true, true);
+    }
+
+    /// <summary>Replaces the view of the stored keys, which might be older than before after a restore.</summary>
+    public void Load(IEnumerable<ConfigEntry> entries, TimeSpan now)
+    {
+        _members.Clear();
+        (_plan, _planRevision, _isLoaded, _isChanged, _isRecordStale) = ([], 0, true, true, true);
+        foreach (ConfigEntry entry in entries)
+            Apply(entry.Key, entry, now);
+    }
+
+    /// <summary>Applies a change of a stored key. The entry is <see langword="null"/> for a deletion.</summary>
+    public void Apply(string key, ConfigEntry? entry, TimeSpan now)
+    {
+        _isChanged = true;
+        if (key == PartitionKeys.PlanOf(service))
+        {
+            (_plan, _planRevision, _proposal) = (entry is null ? [] : PartitionRecords.DecodePlan(entry.Value), entry?.ModifyRevision ?? 0, null);
+            _planWriteAt = now;
+            return;
+        }
+        bool wasMember = _members.Remove(key);
+        if (entry is not null && PartitionRecords.DecodeMember(entry.Value) is { } record && key == PartitionKeys.MembersOf(service) + record.Id)
+            _members[key] = (entry.CreateRevision, record);
+        else if (key == _key)
+            _isRecordStale = true;
+        if (wasMember != _members.ContainsKey(key))
+            (_settlesAt, _isSettled) = (now + settings.SettlingPeriod, false);
+    }
+
+    public void Written(PartitionStep write, bool hasSucceeded)
+    {
+        _isWriting = false;
+        _isRecordStale |= write is PartitionStep.WriteMember && !hasSucceeded;
+    }
+
+    /// <summary>Leaves the service, so that the other members wait for the locks while the work stops.</summary>
+    public void Stop()
+    {
+        _isStopping = true;
+        Owner.Stop();
+    }
+
+    public List<PartitionStep> Advance(TimeSpan now)
+    {
+        List<PartitionStep> steps = [];
+        NextDue = TimeSpan.MaxValue;
+        if (!_isStopping && _isLoaded && _known is { } known)
+        {
+            if (!_isSettled && IsDue(_settlesAt, now))
+                _isSettled = _isChanged = true;
+            if (_isChanged)
+                Replan(known, now);
+        }
+        Owner.Advance(now, steps);
+        NextDue = Owner.NextDue < NextDue ? Owner.NextDue : NextDue;
+        _isRecordStale |= Owner.TakeFailingChanged();
+        if (!_isWriting && NextWrite(now) is { } write)
+        {
+            _isWriting = true;
+            steps.Add(write);
+        }
+        _unassignedSince = _unplanned + Owner.Missing > 0 ? _unassignedSince ?? now : null;
+        return steps;
+    }
+
+    private void Replan(PartitionSet known, TimeSpan now)
+    {
+        _isChanged = false;
+        MemberRecord[] members = [.. _members.Values.OrderBy(member => member.Joined).Select(member => member.Record)];
+        HashSet<string> live = [.. members.Select(member => member.Id)];
+        _rank = Array.FindIndex(members, member => member.Id == id);
+        _unplanned = known.Ids.Count(one => !_plan.TryGetValue(one, out string? owner) || !live.Contains(owner));
+        // Without a plan, each partition stays where it is, so that deleting the plan does not stop the work.
+        Owner.Assign(known, [.. known.Names.Where((partition, i) =>
+            _plan.TryGetValue(known.Ids[i], out string? owner) ? owner == id : _planRevision == 0 && Owner.Has(partition))]);
+        Dictionary<ulong, string> next = PartitionPlanner.Plan(members, _plan, _isSettled);
+        if (_proposal is null)
+            _proposedAt = now;
+        _proposal = _rank < 0 || (next.Count == _plan.Count && next.All(one => _plan.GetValueOrDefault(one.Key) == one.Value)) ? null : next;
+    }
+
+    private PartitionStep? NextWrite(TimeSpan now)
+    {
+        if (_isStopping)
+        {
+            PartitionStep? leave = _hasLeft || _known is null || !_isLoaded ? null : new PartitionStep.WriteMember(_key, null);
+            _hasLeft = true;
+            return leave;
+        }
+        if (_isRecordStale && _isLoaded && _known is not null && IsDue(_memberWriteAt, now))
+        {
+            (_isRecordStale, _memberWriteAt) = (false, now + WriteDelay);
+            return new PartitionStep.WriteMember(_key, PartitionRecords.Encode(new MemberRecord(id, name, settings.MaxPartitions, _known, Owner.Failing)));
+        }
+        if (_proposal is null || !IsDue(_proposedAt + (_rank * WriteDelay), now) || !IsDue(_planWriteAt, now))
+            return null;
+        _planWriteAt = now + WriteDelay;
+        return new PartitionStep.WritePlan(PartitionKeys.PlanOf(service), PartitionRecords.Encode(_proposal), _planRevision);
+    }
+
+    private bool IsDue(TimeSpan at, TimeSpan now)
+    {
+        if (at > now && at < NextDue)
+            NextDue = at;
+        return at <= now;
+    }
+}

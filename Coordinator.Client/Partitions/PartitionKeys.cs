@@ -1,0 +1,21 @@
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Names the keys and locks of a partitioned service. All names start with the service's name, so they share its Raft
+/// group and its permissions.
+/// </summary>
+internal static class PartitionKeys
+{
+    public const string PlanSuffix = Folder + "plan";
+
+    private const string Folder = "/~partitions/";
+
+    /// <summary>Returns the prefix of both the keys and the locks of a service.</summary>
+    public static string PrefixOf(string service) => service + Folder;
+
+    public static string LockOf(string service, string partition) => service + Folder + partition;
+
+    public static string PlanOf(string service) => service + PlanSuffix;
+
+    public static string MembersOf(string service) => service + Folder + "members/";
+}

@@ -1,0 +1,280 @@
+using Coordinator.Client.Connection;
+using Coordinator.Client.Machine;
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Runs one instance's share of a partitioned service by performing the steps of a <see cref="MemberMachine"/>. The
+/// member joins after its partitions are first set, and runs only once. This class is thread-safe.
+/// </summary>
+internal sealed class PartitionMember
+{
+    private readonly Lock _gate = new();
+    private readonly string _id = Guid.NewGuid().ToString("N");
+    private readonly CoordinatorClient _client;
+    private readonly ClientGroups _groups;
+    private readonly string _service;
+    private readonly Func<PartitionHandle, CancellationToken, Task> _work;
+    private readonly Action<PartitionEvent> _observer;
+    private readonly MemberMachine _machine;
+    private readonly Dictionary<string, Owned> _owned = [];
+    private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ITimer? _timer;
+    private TimeSpan _timerDue = TimeSpan.MaxValue;
+    private CancellationToken _stopping;
+    private string? _lastError;
+
+    /// <param name="work">
+    /// The work for one partition. Work that returns normally keeps the partition and is not restarted until it moves.
+    /// </param>
+    /// <param name="observer">Receives events concurrently on thread pool threads. It must not throw.</param>
+    public PartitionMember(
+        CoordinatorClient client, string service, PartitionSettings settings, Func<PartitionHandle, CancellationToken, Task> work,
+        Action<PartitionEvent> observer)
+    {
+        Acquires.CheckName(service);
+        Acquires.CheckName(PartitionKeys.MembersOf(service) + _id);
+        (_client, _groups, _service, _work, _observer) = (client, client.Locks.Groups, service, work, observer);
+        _machine = new MemberMachine(service, _id, _groups.Options.ClientName, settings);
+    }
+
+    public PartitionStatus Status
+    {
+        get
+        {
+            lock (_gate)
+                return _machine.StatusAt(_groups.Clock.Now().Monotonic);
+        }
+    }
+
+    /// <inheritdoc cref="PartitionSet.OfCount"/>
+    public void SetCount(int count) => Set(PartitionSet.OfCount(count));
+
+    /// <inheritdoc cref="PartitionSet.OfNames"/>
+    public void SetNames(IEnumerable<string> names) => Set(PartitionSet.OfNames(_service, names));
+
+    /// <summary>
+    /// Runs the member until the token is canceled or the client is disposed, and then hands over. The task completes
+    /// after all work has returned, so the caller must limit its wait if work can ignore cancellation.
+    /// </summary>
+    public async Task RunAsync(CancellationToken stoppingToken)
+    {
+        using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
+        using ITimer timer = _groups.Clock.Time.CreateTimer(
+            _ => Input(_ => _timerDue = TimeSpan.MaxValue), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        (_timer, _stopping) = (timer, stopping.Token);
+        try
+        {
+            await WatchAsync(stopping.Token).ConfigureAwait(false);
+        }
+        finally
+        {
+            Input(_ => _machine.Stop());
+            await stopping.CancelAsync().ConfigureAwait(false);
+            await _stopped.Task.ConfigureAwait(false);
+        }
+    }
+
+    private static bool IsRequestFailure(Exception e) => e is CoordinatorException or TimeoutException or ObjectDisposedException;
+
+    private static bool IsOrderly(Exception e) => e is OperationCanceledException or LockLostException || (e.InnerException is { } inner && IsOrderly(inner));
+
+    private void Set(PartitionSet known) => Input(_ => _machine.SetPartitions(known));
+
+    private async Task WatchAsync(CancellationToken stopping)
+    {
+        string prefix = PartitionKeys.PrefixOf(_service);
+        ExponentialBackoff backoff = new(TimeSpan.FromMilliseconds(250), TimeSpan.FromSeconds(5));
+        while (!stopping.IsCancellationRequested)
+        {
+            try
+            {
+                ConfigSnapshot snapshot = await _client.Configuration.SnapshotAsync(prefix, cancellationToken: stopping).ConfigureAwait(false);
+                Input(now => _machine.Load(snapshot.Entries, now));
+                WatchOptions options = new() { FromRevision = snapshot.NextRevision };
+                await foreach (ConfigUpdate update in _client.Configuration.WatchPrefixAsync(prefix, options, stopping).ConfigureAwait(false))
+                {
+                    backoff.Reset();
+                    Input(now => update.Changes.ToList().ForEach(change => _machine.Apply(change.Key, change.Entry, now)));
+                }
+            }
+            catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
+            {
+                return;
+            }
+            catch (Exception e) when (IsRequestFailure(e))
+            {
+                Report(e);
+                await Task.Delay(backoff.NextDelayWithJitter(), _groups.Clock.Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private void Input(Action<TimeSpan> input)
+    {
+        lock (_gate)
+        {
+            if (_stopped.Task.IsCompleted)
+                return;
+            TimeSpan now = _groups.Clock.Now().Monotonic;
+            input(now);
+            foreach (PartitionStep step in _machine.Advance(now))
+                Start(step);
+            if (_machine.IsStopped)
+            {
+                _stopped.TrySetResult();
+            }
+            else if (_machine.NextDue < _timerDue)
+            {
+                _timerDue = _machine.NextDue;
+                _timer?.Change(_timerDue - now + TimeSpan.FromMilliseconds(1), Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+
+    /// <summary>Starts a step on the thread pool, so that application code never runs under the gate.</summary>
+    private void Start(PartitionStep step)
+    {
+        switch (step)
+        {
+            case PartitionStep.Acquire acquire:
+                Start(() => AcquireAsync(acquire.Partition));
+                break;
+            case PartitionStep.Run run when _owned[run.Partition] is var owned:
+                Start(() => WorkAsync(owned, run.IsFirst));
+                break;
+            case PartitionStep.Cancel cancel when _owned[cancel.Partition] is var owned:
+                Task canceled = owned.Stop.CancelAsync();
+                Start(() => canceled.ContinueWith(
+                    failed => _observer(new PartitionEvent.Failed(cancel.Partition, failed.Exception!)),
+                    CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default));
+                break;
+            case PartitionStep.Release release when _owned.Remove(release.Partition, out Owned? owned):
+                Start(() => ReleaseAsync(owned, release.Reason));
+                break;
+            case PartitionStep.ReportOverdue overdue:
+                Start(() => Task.Run(() => _observer(new PartitionEvent.IgnoresCancellation(overdue.Partition))));
+                break;
+            default:
+                Start(() => WriteAsync(step));
+                break;
+        }
+    }
+
+    // An unexpected exception is a bug, which RunAsync reports to the host.
+    private void Start(Func<Task> action) => Task.Run(action).ContinueWith(
+        failed => _stopped.TrySetException(failed.Exception!.InnerExceptions),
+        CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+
+    private async Task WriteAsync(PartitionStep step)
+    {
+        bool hasSucceeded = false;
+        try
+        {
+            Task write = step switch
+            {
+                PartitionStep.WriteMember { Value: { } value } put => _client.Configuration.PutAsync(put.Key, value, new PutOptions { BindToSession = true }),
+                PartitionStep.WriteMember leave => _client.Configuration.DeleteAsync(leave.Key),
+                PartitionStep.WritePlan plan => _client.Configuration.PutAsync(
+                    plan.Key, plan.Value, plan.Revision == 0 ? new PutOptions { MustNotExist = true } : new PutOptions { ExpectedRevision = plan.Revision }),
+                _ => throw new InvalidOperationException($"{step} is not a write."),
+            };
+            await write.ConfigureAwait(false);
+            hasSucceeded = true;
+        }
+        catch (ConditionFailedException)
+        {
+            // Another member wrote a plan first. The watch delivers that plan.
+        }
+        catch (Exception e) when (IsRequestFailure(e))
+        {
+            Report(e);
+        }
+        Input(_ => _machine.Written(step, hasSucceeded));
+    }
+
+    private async Task AcquireAsync(string partition)
+    {
+        Holding? holding = null;
+        bool hasFailed = false;
+        try
+        {
+            AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [PartitionKeys.LockOf(_service, partition)], Label = _id, RejectsDeadlock = false };
+            holding = await _groups.TryAcquireAsync(request, PartitionOwner.AcquireWait, _stopping).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+        catch (Exception e) when (e is OperationCanceledException || IsRequestFailure(e))
+        {
+            hasFailed = true;
+            Report(e);
+        }
+        if (holding is null)
+        {
+            Input(now => _machine.Owner.NotAcquired(partition, hasFailed, now));
+            return;
+        }
+        Owned owned = new(new PartitionHandle(_groups.Of(holding.Name), holding, _service, partition));
+        // Disposing the client must not free the lock while the work is still running.
+        owned.Handle.OutlastClient();
+        Input(now =>
+        {
+            _owned.Add(partition, owned);
+            _machine.Owner.Acquired(partition, now);
+        });
+        owned.Handle.IsolatedLostToken.UnsafeRegister(_ => OnLost(owned), null);
+        owned.Handle.ReleaseRequested.UnsafeRegister(_ => OnLost(owned), null);
+    }
+
+    private void OnLost(Owned owned) => Input(now =>
+    {
+        if (_owned.GetValueOrDefault(owned.Handle.Name) == owned)
+            _machine.Owner.Lost(owned.Handle.Name, now);
+    });
+
+    private async Task WorkAsync(Owned owned, bool isFirst)
+    {
+        PartitionHandle handle = owned.Handle;
+        if (isFirst)
+            _observer(new PartitionEvent.Started(handle.Name, handle.FencingToken));
+        // The linked token reports a loss without the thread pool, which the work might be blocking.
+        using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(owned.Stop.Token, handle.IsolatedLostToken);
+        bool hasFailed = false;
+        try
+        {
+            if (handle.IsHeld && !stop.IsCancellationRequested)
+                await _work(handle, stop.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when ((stop.IsCancellationRequested || !handle.IsHeld) && IsOrderly(e))
+        {
+            // The work stopped as requested.
+        }
+        catch (Exception e)
+        {
+            hasFailed = true;
+            _observer(new PartitionEvent.Failed(handle.Name, e));
+        }
+        if (!handle.IsHeld)
+            OnLost(owned);
+        Input(now => _machine.Owner.Ended(handle.Name, hasFailed, now));
+    }
+
+    private async Task ReleaseAsync(Owned owned, PartitionStopReason? reason)
+    {
+        if (reason is { } why)
+            _observer(new PartitionEvent.Stopped(owned.Handle.Name, why));
+        await owned.Handle.ReleaseAsync().ConfigureAwait(false);
+        Input(_ => _machine.Owner.Released(owned.Handle.Name));
+    }
+
+    private void Report(Exception e)
+    {
+        if (e is not (OperationCanceledException or ObjectDisposedException) && Interlocked.Exchange(ref _lastError, e.Message) != e.Message)
+            _observer(new PartitionEvent.RequestFailed(e));
+    }
+
+    /// <summary>One grant. The token source has no timer and is not disposed, because its callbacks can still be running.</summary>
+    private sealed record Owned(PartitionHandle Handle)
+    {
+        public CancellationTokenSource Stop { get; } = new();
+    }
+}

@@ -1,0 +1,266 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Client.Partitions;
+
+/// <summary>
+/// Acquires, runs and releases the partitions that the plan gives to one member. This class is pure. Invariant: work
+/// starts only under the partition's lock, and the lock is released only after the work has ended (safety rule 31).
+/// </summary>
+internal sealed class PartitionOwner(PartitionSettings settings)
+{
+    /// <summary>The longest wait of one acquire. A blocked partition then goes to the end of the queue.</summary>
+    public static readonly TimeSpan AcquireWait = TimeSpan.FromSeconds(4);
+
+    // Leaves most of the client's request window to the application.
+    private const int MaxAcquires = 256;
+    private const int FailuresBeforeMove = 3;
+
+    private readonly Dictionary<string, Slot> _slots = [];
+    private readonly Queue<Slot> _toAcquire = new();
+    private readonly Queue<Slot> _toMove = new();
+    private readonly HashSet<Slot> _moving = [];
+    private readonly SortedSet<(TimeSpan At, long Number)> _timers = [];
+    private readonly Dictionary<long, Slot> _timed = [];
+    private readonly HashSet<ulong> _failing = [];
+    private readonly List<PartitionStep> _steps = [];
+    private readonly Queue<Slot> _toCancel = new();
+    private long _lastNumber;
+    private int _acquires;
+    private bool _isFailingChanged;
+
+    private enum Phase
+    {
+        Queued,
+        Acquiring,
+        AcquireDelay,
+        Running,
+        RestartDelay,
+        Done,
+        Canceling,
+        Releasing,
+    }
+
+    public IReadOnlySet<ulong> Failing => _failing;
+
+    public bool IsEmpty => _slots.Count == 0;
+
+    public int Owned { get; private set; }
+
+    public int Missing => _slots.Count - Owned;
+
+    public int Overdue { get; private set; }
+
+    public TimeSpan NextDue => _timers.Count == 0 ? TimeSpan.MaxValue : _timers.Min.At;
+
+    public bool Has(string partition) => _slots.TryGetValue(partition, out Slot? slot) && slot.Unwanted is null;
+
+    public bool TakeFailingChanged()
+    {
+        (bool isChanged, _isFailingChanged) = (_isFailingChanged, false);
+        return isChanged;
+    }
+
+    /// <summary>Sets this member's share. Both sides of a move work in ordinal order, so handovers overlap.</summary>
+    public void Assign(PartitionSet known, IReadOnlyList<string> share)
+    {
+        HashSet<string> wanted = [.. share];
+        HashSet<string> names = [.. known.Names];
+        _failing.IntersectWith(known.Ids);
+        foreach (Slot slot in _slots.Values.Where(slot => !wanted.Contains(slot.Name)).OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
+            Drop(slot, names.Contains(slot.Name) ? PartitionStopReason.Moved : PartitionStopReason.Removed);
+        foreach (string name in share)
+        {
+            if (_slots.TryGetValue(name, out Slot? slot))
+                slot.Unwanted = null;
+            else
+                Enqueue(_slots[name] = new Slot(name, ++_lastNumber));
+        }
+    }
+
+    public void Stop()
+    {
+        foreach (Slot slot in _slots.Values.OrderBy(slot => slot.Name, StringComparer.Ordinal).ToArray())
+            Drop(slot, PartitionStopReason.Stopping);
+    }
+
+    public void Acquired(string partition, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        _acquires--;
+        Owned++;
+        if (slot.Unwanted is null)
+            Run(slot, isFirst: true, now);
+        else
+            Release(slot, reason: null);
+    }
+
+    public void NotAcquired(string partition, bool hasFailed, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        _acquires--;
+        if (!hasFailed || slot.Unwanted is not null)
+        {
+            Enqueue(slot);
+            return;
+        }
+        slot.Phase = Phase.AcquireDelay;
+        SetTimer(slot, now + AcquireWait);
+    }
+
+    /// <summary>Reports that the lock was lost or that another client requested its release.</summary>
+    public void Lost(string partition, TimeSpan now) => Cancel(_slots[partition], PartitionStopReason.Lost, now);
+
+    public void Ended(string partition, bool hasFailed, TimeSpan now)
+    {
+        Slot slot = _slots[partition];
+        if (slot.Phase == Phase.Canceling)
+        {
+            Release(slot, slot.Reason);
+            return;
+        }
+        slot.Phase = hasFailed ? Phase.RestartDelay : Phase.Done;
+        SetTimer(slot, hasFailed ? now + ExponentialBackoff.GetDelay(settings.RetryDelay, settings.MaxRetryDelay, slot.Failures++) : null);
+        if (hasFailed && slot.Failures >= FailuresBeforeMove)
+            _isFailingChanged |= _failing.Add(PartitionSet.IdOf(partition));
+    }
+
+    public void Released(string partition)
+    {
+        Slot slot = _slots[partition];
+        Owned--;
+        _moving.Remove(slot);
+        Enqueue(slot);
+    }
+
+    public void Advance(TimeSpan now, List<PartitionStep> steps)
+    {
+        while (NextDue <= now)
+            OnTimer(_timed[_timers.Min.Number], now);
+        while (_toCancel.TryDequeue(out Slot? slot))
+            Cancel(slot, PartitionStopReason.Stopping, now);
+        while (_moving.Count < settings.MaxConcurrentMoves && _toMove.TryDequeue(out Slot? slot))
+        {
+            if (slot.Unwanted is { } reason && Cancel(slot, reason, now))
+                _moving.Add(slot);
+        }
+        while (_acquires < MaxAcquires && _toAcquire.TryDequeue(out Slot? slot))
+        {
+            if (_slots.GetValueOrDefault(slot.Name) != slot)
+                continue;
+            slot.Phase = Phase.Acquiring;
+            _acquires++;
+            _steps.Add(new PartitionStep.Acquire(slot.Name));
+        }
+        steps.AddRange(_steps);
+        _steps.Clear();
+    }
+
+    private void OnTimer(Slot slot, TimeSpan now)
+    {
+        SetTimer(slot, null);
+        switch (slot.Phase)
+        {
+            case Phase.AcquireDelay:
+                Enqueue(slot);
+                break;
+            case Phase.RestartDelay:
+                Run(slot, isFirst: false, now);
+                break;
+            case Phase.Running:
+                slot.Failures = 0;
+                _isFailingChanged |= _failing.Remove(PartitionSet.IdOf(slot.Name));
+                break;
+            case Phase.Canceling:
+                // Work that ignores cancellation keeps its lock, but must not delay other moves.
+                _moving.Remove(slot);
+                slot.IsOverdue = true;
+                Overdue++;
+                _steps.Add(new PartitionStep.ReportOverdue(slot.Name));
+                break;
+        }
+    }
+
+    private void Drop(Slot slot, PartitionStopReason reason)
+    {
+        bool wasWanted = slot.Unwanted is null;
+        slot.Unwanted = reason;
+        if (slot.Phase is Phase.Queued or Phase.AcquireDelay)
+            Enqueue(slot);
+        else if (reason == PartitionStopReason.Stopping)
+            _toCancel.Enqueue(slot);
+        else if (wasWanted)
+            _toMove.Enqueue(slot);
+    }
+
+    /// <summary>Queues a partition whose lock is not held, or forgets the partition if it is no longer wanted.</summary>
+    private void Enqueue(Slot slot)
+    {
+        SetTimer(slot, null);
+        slot.Phase = Phase.Queued;
+        if (slot.Unwanted is null)
+            _toAcquire.Enqueue(slot);
+        else
+            _slots.Remove(slot.Name);
+    }
+
+    private void Run(Slot slot, bool isFirst, TimeSpan now)
+    {
+        slot.Phase = Phase.Running;
+        // Earlier failures are forgotten after a long run. A partition without failures needs no timer.
+        SetTimer(slot, slot.Failures > 0 || _failing.Count > 0 ? now + settings.MaxRetryDelay : null);
+        _steps.Add(new PartitionStep.Run(slot.Name, isFirst));
+    }
+
+    private bool Cancel(Slot slot, PartitionStopReason reason, TimeSpan now)
+    {
+        if (slot.Phase is Phase.RestartDelay or Phase.Done)
+        {
+            Release(slot, reason);
+            return true;
+        }
+        if (slot.Phase != Phase.Running)
+            return false;
+        (slot.Phase, slot.Reason) = (Phase.Canceling, reason);
+        SetTimer(slot, now + settings.StopTimeout);
+        _steps.Add(new PartitionStep.Cancel(slot.Name));
+        return true;
+    }
+
+    private void Release(Slot slot, PartitionStopReason? reason)
+    {
+        SetTimer(slot, null);
+        Overdue -= slot.IsOverdue ? 1 : 0;
+        (slot.Phase, slot.IsOverdue) = (Phase.Releasing, false);
+        _steps.Add(new PartitionStep.Release(slot.Name, reason));
+    }
+
+    private void SetTimer(Slot slot, TimeSpan? at)
+    {
+        if (_timed.Remove(slot.Number))
+            _timers.Remove((slot.Due, slot.Number));
+        if (at is null)
+            return;
+        (slot.Due, _timed[slot.Number]) = (at.Value, slot);
+        _timers.Add((slot.Due, slot.Number));
+    }
+
+    private sealed class Slot(string name, long number)
+    {
+        public string Name => name;
+
+        public long Number => number;
+
+        public Phase Phase { get; set; }
+
+        /// <summary>Why the member must give up the partition, or <see langword="null"/> if it keeps it.</summary>
+        public PartitionStopReason? Unwanted { get; set; }
+
+        public PartitionStopReason Reason { get; set; }
+
+        public TimeSpan Due { get; set; }
+
+        public int Failures { get; set; }
+
+        public bool IsOverdue { get; set; }
+    }
+}

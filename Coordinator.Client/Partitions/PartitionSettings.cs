@@ -1,0 +1,24 @@
+namespace Coordinator.Client.Partitions;
+
+/// <summary>The settings of one member. The host validates them.</summary>
+internal sealed record PartitionSettings
+{
+    /// <summary>The maximum number of partitions that this member owns.</summary>
+    public int MaxPartitions { get; init; } = int.MaxValue;
+
+    /// <summary>
+    /// The time for which the membership must be unchanged before partitions are taken from live members. Partitions
+    /// without an owner are assigned immediately.
+    /// </summary>
+    public TimeSpan SettlingPeriod { get; init; } = TimeSpan.FromSeconds(3);
+
+    /// <summary>The maximum number of partitions that this member hands over at a time, unless it is stopping.</summary>
+    public int MaxConcurrentMoves { get; init; } = 64;
+
+    public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
+
+    public TimeSpan MaxRetryDelay { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>The time after which work that ignores cancellation is reported.</summary>
+    public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(30);
+}

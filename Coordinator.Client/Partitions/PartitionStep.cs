@@ -1,0 +1,24 @@
+namespace Coordinator.Client.Partitions;
+
+/// <summary>An action that <see cref="MemberMachine"/> requests from its driver.</summary>
+internal abstract record PartitionStep
+{
+    /// <summary>Writes the member's session-bound key, or deletes it if the value is null. Ends with <c>Written</c>.</summary>
+    public sealed record WriteMember(string Key, byte[]? Value) : PartitionStep;
+
+    /// <summary>Writes the plan if it is at the revision, where 0 means absent. Ends with <c>Written</c>.</summary>
+    public sealed record WritePlan(string Key, byte[] Value, long Revision) : PartitionStep;
+
+    /// <summary>Waits a limited time for the lock. Ends with <c>Acquired</c> or <c>NotAcquired</c>.</summary>
+    public sealed record Acquire(string Partition) : PartitionStep;
+
+    /// <summary>Starts the work. Ends with <c>Ended</c>.</summary>
+    public sealed record Run(string Partition, bool IsFirst) : PartitionStep;
+
+    public sealed record Cancel(string Partition) : PartitionStep;
+
+    /// <summary>Releases the lock. The reason is null if the work never started. Ends with <c>Released</c>.</summary>
+    public sealed record Release(string Partition, PartitionStopReason? Reason) : PartitionStep;
+
+    public sealed record ReportOverdue(string Partition) : PartitionStep;
+}
