@@ -31,7 +31,7 @@ internal sealed partial class ResponseJson : JsonSerializerContext;
 // The records below are shared by several HTTP endpoints. Each endpoint sets only the properties that apply to it.
 internal sealed record SessionResultJson(
     string SessionId, decimal? TtlSeconds = null, bool? Ended = null, bool? Cancelled = null, long? Token = null, long? Floor = null,
-    IEnumerable<HoldingJson>? WaitsFor = null);
+    IEnumerable<HoldingJson>? WaitsFor = null, IEnumerable<SessionHoldingJson>? Holdings = null);
 
 internal sealed record HoldingResultJson(
     string Name, string? SessionId = null, string? LeaseId = null, long? Token = null, long? Floor = null, bool? Released = null, bool? Requested = null,

@@ -18,12 +18,14 @@ internal sealed record SessionJson(
     /// </summary>
     public static SessionJson WithHoldings(SessionIdFormat sessions, SessionInfo session) => Of(sessions, session) with
     {
-        Holdings = session.Holdings.Select(holding => new SessionHoldingJson(
-            HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonFormat.OmitZero(holding.RequestId),
-            holding.ReleaseRequested ? holding.ReleaseReason : null)),
+        Holdings = HoldingsOf(session),
         WaitsFor = session.Waits.Select(wait => new SessionWaitJson(
             HoldingJson.KindName(wait.Kind), wait.Name, wait.EntryIndex, JsonFormat.Seconds(wait.WaitedUs), HoldingJson.Remaining(wait.RemainingUs))),
     };
+
+    public static IEnumerable<SessionHoldingJson> HoldingsOf(SessionInfo session) => session.Holdings.Select(holding => new SessionHoldingJson(
+        HoldingJson.KindName(holding.Kind), holding.Name, holding.Token, JsonFormat.OmitZero(holding.RequestId),
+        holding.ReleaseRequested ? holding.ReleaseReason : null));
 }
 
 internal sealed record SessionHoldingJson(string Kind, string Name, long Token, long? RequestId, string? ReleaseRequested);

@@ -73,11 +73,26 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
         if (response.Error != ErrorCode.Ok)
         {
             await Problems.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
+            return;
+        }
+        // Every response lists all remaining grants from a linearizable read. A holder therefore detects a loss even if
+        // it misses a response or changes servers. The read is not charged to the request quota, because that quota
+        // must never cause a lost lock.
+        Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
+        QueryAnswer read = await gateway.QueryAsync(session.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
+        if (read.Error == ErrorCode.Ok)
+        {
+            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs), Holdings: SessionJson.HoldingsOf(read.Sessions[0])));
+        }
+        else if (read.Error == ErrorCode.SessionNotFound)
+        {
+            await Problems.WriteAsync(context, read.Error, read.Message);
         }
         else
         {
-            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
-                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs)));
+            await Problems.WriteAsync(context, ErrorCode.OutcomeUnknown,
+                $"The session was renewed, but its grants could not be confirmed ({read.Error}). Send the keep-alive again.");
         }
     }
 
