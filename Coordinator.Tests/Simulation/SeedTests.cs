@@ -1,6 +1,7 @@
 using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
+using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
 using Coordinator.Simulation.Running;
 using Xunit.Sdk;
@@ -66,6 +67,9 @@ public sealed class SeedTests
         Assert.Empty(RunAll(ReleaseWorkload.FirstSeed, ReleasesCount).Missing(ofReleases: true));
         Assert.All(TestSeeds.OfToday(first: 0, count: 10), seed => Run(ReleaseWorkload.FirstSeed + (ulong)seed));
     }
+
+    [Fact]
+    public void Partitions_never_have_two_owners_and_are_spread_evenly_after_faults() => RunAll(PartitionWorkload.FirstSeed, 2);
 
     private static Happenings RunAll(ulong first, ulong count)
     {

@@ -3,6 +3,7 @@ using Coordinator.Replica.State;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Faults;
 using Coordinator.Simulation.Network;
+using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Cluster;
@@ -93,7 +94,9 @@ internal sealed record Scenario
     public required bool HasJobs { get; init; }
 
     /// <summary>Whether settings are rolled out to application instances.</summary>
-    public bool HasReleases => Seed >= ReleaseWorkload.FirstSeed;
+    public bool HasReleases => Seed >= ReleaseWorkload.FirstSeed && !HasPartitions;
+
+    public bool HasPartitions => Seed >= PartitionWorkload.FirstSeed;
 
     public static Scenario Draw(ulong seed, Prng random)
     {
@@ -137,7 +140,7 @@ internal sealed record Scenario
             NestsLocks = StreamOf(seed, nameof(NestsLocks)).Chance(0.25),
             HasJobs = StreamOf(seed, nameof(HasJobs)).Chance(0.4),
         };
-        return drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
+        return drawn.HasPartitions ? PartitionWorkload.Of(drawn) : drawn.HasReleases ? ReleaseWorkload.Of(drawn) : drawn;
     }
 
     /// <summary>

@@ -7,6 +7,7 @@ using Coordinator.Simulation.Clients;
 using Coordinator.Simulation.Engine;
 using Coordinator.Simulation.Invariants;
 using Coordinator.Simulation.Network;
+using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
 using Coordinator.Simulation.Storage;
 
@@ -52,8 +53,9 @@ internal static class WorldBuilder
         for (int i = 0; i < scenario.Clients; i++)
         {
             NodeClock clock = DrawClock(world, random);
-            SimulatedClient? ofReleases = scenario.HasReleases ? ReleaseWorkload.MakeClient(world, i, clock, random) : null;
-            world.Clients.Add(ofReleases ?? (random.Chance(0.5)
+            SimulatedClient? special = scenario.HasPartitions ? PartitionWorkload.MakeClient(world, i, clock, random)
+                : scenario.HasReleases ? ReleaseWorkload.MakeClient(world, i, clock, random) : null;
+            world.Clients.Add(special ?? (random.Chance(0.5)
                 ? new PlainClient(world, i, clock, random.Fork())
                 : new LibraryClient(world, i, clock, random.Fork())));
         }

@@ -46,6 +46,9 @@ internal sealed class AsyncClient
 
     public AsyncProcess Process { get; }
 
+    /// <summary>Called immediately after a loss, with a predicate that selects the lost grants.</summary>
+    public Action<Func<Holding, bool>>? Lost { get; init; }
+
     private ClientInstant Now => new(TimeSpan.FromMicroseconds(_world.Events.NowUs), TimeSpan.FromMicroseconds(_world.Events.NowUs));
 
     public void Kill()
@@ -84,7 +87,7 @@ internal sealed class AsyncClient
         }
     }
 
-    private async Task<Completion> SubmitAsync(Operation operation)
+    public async Task<Completion> SubmitAsync(Operation operation)
     {
         var inbox = new Inbox();
         Run(() => _machine.Submit(operation, inbox, Now));
@@ -128,6 +131,12 @@ internal sealed class AsyncClient
                 break;
             case ClientEffect.Send send when _connection is { } connection:
                 _stream?.ToSilo(() => connection.Receive(send.Frame));
+                break;
+            case ClientEffect.SessionLost lost:
+                Lost?.Invoke(holding => holding.Session == lost.Session);
+                break;
+            case ClientEffect.HoldingLost lost:
+                Lost?.Invoke(holding => holding == lost.Holding);
                 break;
             case ClientEffect.Arrived arrived:
                 Process.After(0, () => ((Inbox)arrived.Caller).Add(arrived.Item));

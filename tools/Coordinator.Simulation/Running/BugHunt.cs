@@ -1,5 +1,6 @@
 using Coordinator.Simulation.Bugs;
 using Coordinator.Simulation.Engine;
+using Coordinator.Simulation.Partitions;
 using Coordinator.Simulation.Releases;
 
 namespace Coordinator.Simulation.Running;
@@ -39,7 +40,8 @@ internal static class BugHunt
     public static (ulong? Seed, string Invariant) Hunt(PlantedBug bug, long limit)
     {
         var others = new SortedSet<string>(StringComparer.Ordinal);
-        ulong first = bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed : 1;
+        ulong first = bug.Seed >= PartitionWorkload.FirstSeed ? PartitionWorkload.FirstSeed
+            : bug.Seed >= ReleaseWorkload.FirstSeed ? ReleaseWorkload.FirstSeed : 1;
         foreach (ulong seed in Enumerable.Range(0, (int)limit).Select(seed => first + (ulong)seed).Prepend(bug.Seed))
         {
             try

@@ -1,0 +1,210 @@
+using Coordinator.Client;
+using Coordinator.Client.Machine;
+using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
+using Coordinator.Simulation.Cluster;
+using Coordinator.Simulation.Engine;
+using Coordinator.Simulation.Invariants;
+using Coordinator.Simulation.Releases;
+
+namespace Coordinator.Simulation.Partitions;
+
+/// <summary>
+/// Drives the production <see cref="MemberMachine"/> on the simulated cluster. Until <see cref="Rest"/>, members
+/// disagree about the partition count, and their work fails or is slow to stop.
+/// </summary>
+internal sealed class MemberProcess
+{
+    private readonly World _world;
+    private readonly Prng _random;
+    private readonly AsyncClient _client;
+    private readonly MemberMachine _machine;
+    private readonly Action _stopped;
+    private readonly Dictionary<string, Holding> _held = [];
+    private readonly SortedDictionary<string, Work> _working = new(StringComparer.Ordinal);
+    private readonly HashSet<Holding> _lost = [];
+    private TimeSpan _due = TimeSpan.MaxValue;
+    private int _writes;
+    private bool _isResting;
+
+    public MemberProcess(World world, int number, string id, Prng random, Action stopped)
+    {
+        (_world, Id, _random, _stopped) = (world, id, random, stopped);
+        _client = new AsyncClient(world, number, random.Fork()) { Lost = OnLost };
+        _machine = new MemberMachine(PartitionWorkload.Service, id, id, new PartitionSettings
+        {
+            SettlingPeriod = TimeSpan.FromMilliseconds(random.Between(0, 2_000)),
+            MaxConcurrentMoves = 1 + random.Below(3),
+            RetryDelay = TimeSpan.FromMilliseconds(100),
+            MaxRetryDelay = TimeSpan.FromSeconds(2),
+            StopTimeout = TimeSpan.FromSeconds(1),
+        });
+        _machine.SetPartitions(PartitionSet.OfCount(PartitionWorkload.Count - 2 + random.Below(5)));
+        _client.Process.Start(WatchAsync);
+    }
+
+    public string Id { get; }
+
+    public bool IsKilled => _client.Process.IsKilled;
+
+    /// <summary>The partitions whose work is running and has not been notified of a loss.</summary>
+    public IEnumerable<string> Working => _working.Where(one => !IsKilled && !_lost.Contains(one.Value.Holding)).Select(one => one.Key);
+
+    private TimeSpan Now => TimeSpan.FromMicroseconds(_world.Events.NowUs);
+
+    public void Kill() => _client.Kill();
+
+    public void Stop() => _client.Process.After(0, () => Input(_machine.Stop));
+
+    public void Rest()
+    {
+        _isResting = true;
+        _client.Process.After(0, () => Input(() => _machine.SetPartitions(PartitionSet.OfCount(PartitionWorkload.Count))));
+    }
+
+    private static async Task<bool> TryAsync(Func<Task> request)
+    {
+        try
+        {
+            await request();
+            return true;
+        }
+        catch (Exception e) when (e is CoordinatorException or TimeoutException)
+        {
+            return false;
+        }
+    }
+
+    private async Task WatchAsync()
+    {
+        string prefix = PartitionKeys.PrefixOf(PartitionWorkload.Service);
+        while (true)
+        {
+            await TryAsync(async () =>
+            {
+                ConfigSnapshot snapshot = await _client.SnapshotAsync(prefix);
+                Input(() => _machine.Load(snapshot.Entries, Now));
+                await foreach (ConfigUpdate update in _client.WatchAsync(prefix, snapshot.NextRevision, reportsProgress: false))
+                    Input(() => update.Changes.ToList().ForEach(change => _machine.Apply(change.Key, change.Entry, Now)));
+            });
+            await _client.Process.DelayAsync(250_000);
+        }
+    }
+
+    private void Input(Action input)
+    {
+        if (IsKilled)
+            return;
+        input();
+        _machine.Advance(Now).ForEach(Perform);
+        if (_machine.IsStopped)
+        {
+            Kill();
+            _stopped();
+        }
+        else if (_machine.NextDue < _due)
+        {
+            _due = _machine.NextDue;
+            _client.Process.After((long)(_due - Now).TotalMicroseconds + 1, () => Input(() => _due = _due <= Now ? TimeSpan.MaxValue : _due));
+        }
+    }
+
+    private void Perform(PartitionStep step)
+    {
+        switch (step)
+        {
+            case PartitionStep.WriteMember { Value: { } value } put:
+                Write(step, new Command { PutConfig = MakePut(put.Key, value, new PutOptions { BindToSession = true }) });
+                break;
+            case PartitionStep.WriteMember leave:
+                Write(step, new Command { DeleteConfig = new DeleteConfig { Key = leave.Key } });
+                break;
+            case PartitionStep.WritePlan plan:
+                PutOptions condition = plan.Revision == 0 ? new() { MustNotExist = true } : new() { ExpectedRevision = plan.Revision };
+                Write(step, new Command { PutConfig = MakePut(plan.Key, plan.Value, condition) });
+                break;
+            case PartitionStep.Acquire acquire:
+                _client.Process.Start(() => AcquireAsync(acquire.Partition));
+                break;
+            case PartitionStep.Run run:
+                Run(run.Partition);
+                break;
+            case PartitionStep.Cancel cancel:
+                End(cancel.Partition, _random.Skewed(0, _isResting ? 10_000 : 3_000_000), hasFailed: false);
+                break;
+            case PartitionStep.Release release when _held.Remove(release.Partition, out Holding? holding):
+                _client.Process.Start(async () =>
+                {
+                    await TryAsync(() => _client.SubmitAsync(new ReleaseOperation(holding)));
+                    Input(() => _machine.Owner.Released(release.Partition));
+                });
+                break;
+        }
+    }
+
+    private PutConfig MakePut(string key, byte[] value, PutOptions options)
+    {
+        // The exactly-once invariant needs unique values. Readers ignore the bytes after the compressed record.
+        PutConfig put = Keys.MakePut(key, [.. value, .. Keys.Utf8($"{Id}:{++_writes}")], "");
+        options.Apply(put);
+        return put;
+    }
+
+    private void Write(PartitionStep step, Command command) => _client.Process.Start(async () =>
+    {
+        bool hasSucceeded = await TryAsync(() => _client.WriteAsync(command));
+        Input(() => _machine.Written(step, hasSucceeded));
+    });
+
+    private async Task AcquireAsync(string partition)
+    {
+        Completion? completion = null;
+        AcquireRequest request = new() { Kind = HoldingKind.Lock, Names = [PartitionKeys.LockOf(PartitionWorkload.Service, partition)], Label = Id };
+        bool hasResponse = await TryAsync(async () => completion = await _client.SubmitAsync(new AcquireOperation(request, PartitionOwner.AcquireWait)));
+        if (completion is Completion.Acquired { Holding: { Node: not null } holding })
+        {
+            _held.Add(partition, holding);
+            Input(() => _machine.Owner.Acquired(partition, Now));
+        }
+        else
+        {
+            Input(() => _machine.Owner.NotAcquired(partition, !hasResponse, Now));
+        }
+    }
+
+    private void Run(string partition)
+    {
+        _world.Trace.Add($"member {Id}: runs partition {partition}");
+        _working[partition] = new Work(_held[partition]);
+        PartitionsHaveOneOwner.Check(_world, partition);
+        if (!_isResting && _random.Chance(0.3))
+            End(partition, _random.Between(0, 500_000), hasFailed: true);
+    }
+
+    private void End(string partition, long afterUs, bool hasFailed)
+    {
+        Work work = _working[partition];
+        _client.Process.After(afterUs, () =>
+        {
+            if (_working.GetValueOrDefault(partition) == work && _working.Remove(partition))
+                Input(() => _machine.Owner.Ended(partition, hasFailed, Now));
+        });
+    }
+
+    private void OnLost(Func<Holding, bool> isLost)
+    {
+        foreach ((string partition, Holding holding) in _held.Where(one => isLost(one.Value) && _lost.Add(one.Value)))
+        {
+            _client.Process.After(0, () =>
+            {
+                if (_held.GetValueOrDefault(partition) == holding)
+                    Input(() => _machine.Owner.Lost(partition, Now));
+            });
+        }
+    }
+
+    private sealed class Work(Holding holding)
+    {
+        public Holding Holding => holding;
+    }
+}

@@ -1,0 +1,23 @@
+using Coordinator.Simulation.Clients;
+using Coordinator.Simulation.Cluster;
+using Coordinator.Simulation.Engine;
+using Coordinator.Simulation.Releases;
+
+namespace Coordinator.Simulation.Partitions;
+
+/// <summary>Defines the seeds that simulate a partitioned service. They use the scenario of the rollout seeds.</summary>
+internal static class PartitionWorkload
+{
+    public const ulong FirstSeed = 2_000_000_000;
+    public const string Service = "partitioned";
+    public const int Count = 9;
+
+    private const int UsualClients = 2;
+    private const int Instances = 4;
+
+    public static Scenario Of(Scenario drawn) => ReleaseWorkload.Of(drawn) with { Clients = UsualClients + Instances };
+
+    /// <summary>Creates an instance, or returns <see langword="null"/> for an ordinary client.</summary>
+    public static SimulatedClient? MakeClient(World world, int number, NodeClock clock, Prng random) =>
+        number < UsualClients ? null : new PartitionInstance(world, number, clock, random.Fork());
+}
