@@ -162,7 +162,8 @@ internal sealed class ClientRuntime : IAsyncDisposable
         Completion.OutcomeUnknown(var message) => new CoordinatorOutcomeUnknownException(message),
         Completion.Rejected { Code: ErrorCode.TooManyOpenRequests } => TooMany(),
         Completion.Rejected { Code: ErrorCode.GrantsHeldBack } when _localServer?.GracePeriodEnd is { } end => Rejection.Of(
-            ErrorCode.GrantsHeldBack, $"No locks are granted until {end.UtcDateTime:u}, the end of the grace period after a database restore or failover."),
+            ErrorCode.GrantsHeldBack, $"No locks are granted until {end.UtcDateTime:u}, the end of the grace period after a database restore or failover. "
+                + "If all former holders have stopped, run coordctl end-hold-back."),
         Completion.Rejected(var code, var message, var quota) => Rejection.Of(code, message, quota: quota),
         Completion.StreamEnded(var code, var message, var compactedRevision, var quota) =>
             Rejection.Of(code, message, compactedRevision, quota),

@@ -61,7 +61,7 @@ internal sealed partial class ClientMachine
             ForgetFormer(former);
         if (_cluster.LearnGroups(welcome.Groups))
             OnGroupsLearned();
-        _link.Begin(welcome.SiloId);
+        _link.Begin(welcome.SiloId, welcome.Outage);
         _move.OnWelcome();
         _quorum.Begin();
         // Send keep-alives first. A delayed keep-alive can cause the session to expire, whereas other requests only

@@ -31,6 +31,9 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
 
     private string _problem = "";
 
+    // The unavailable databases that the server named when this connection opened, until a request succeeds.
+    private string _outage = "";
+
     // The latest rejection, its time, and the number of failed connections at that time.
     private (ErrorCode Code, string Text, TimeSpan At, int Failures)? _rejection;
 
@@ -175,8 +178,12 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     }
 
     /// <summary>Marks the connection as ready for requests after the server has sent a valid Welcome frame.</summary>
-    public void Begin(string siloId)
+    public void Begin(string siloId, string outage)
     {
+        _outage = outage;
+        // A server without a quorum may respond only after the request has timed out, so record the cause now.
+        if (outage.Length > 0)
+            NoteRejection(ErrorCode.NoQuorum, outage);
         _phase = Phase.Ready;
         _rejections = 0;
         _expected = 0;
@@ -232,7 +239,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
     public void CutOff(string reason)
     {
         CutOffs++;
-        NoteRejection(ErrorCode.NoQuorum, reason);
+        NoteRejection(ErrorCode.NoQuorum, _outage.Length > 0 ? _outage : reason);
     }
 
     /// <summary>Resets the failure counts after a successful response.</summary>
@@ -242,6 +249,7 @@ internal sealed class Link(MachineOptions options, MachineClock clock, EffectLis
             _rejection = rejection with { Failures = 0 };
         _failures = 0;
         _rejections = 0;
+        _outage = "";
     }
 
     /// <summary>Records a rejection that is caused by the state of the server, not by the request.</summary>

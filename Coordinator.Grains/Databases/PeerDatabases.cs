@@ -100,6 +100,7 @@ internal sealed class PeerDatabases(
         {
             ClockOffset = known.Select(health => health.ClockOffset).MaxBy(offset => offset?.Duration()),
             RecentRejection = shared?.RecentRejection,
+            Outage = string.Join(' ', known.Select(health => health.Outage).OfType<string>()) is { Length: > 0 } outages ? outages : null,
         };
     }
 

@@ -209,7 +209,7 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
         {
             try
             {
-                return await _connections.UseAsync(
+                T result = await _connections.UseAsync(
                     async connection =>
                     {
                         // Check that the database is still writable. After a switchover, a pooled connection can still
@@ -219,10 +219,13 @@ internal sealed class DurabilityMarkerTable : IAsyncDisposable
                         return await command(connection);
                     },
                     cancellationToken);
+                _connections.Outage.End(_log);
+                return result;
             }
             catch (Exception e) when (e is not CorruptRowException && DatabaseConnections.IsFault(e))
             {
-                OrleansLog.WitnessWaits(_log, e.Message);
+                if (!_connections.Outage.Report(_log, e))
+                    OrleansLog.WitnessWaits(_log, e.Message);
             }
             await Task.Delay(backoff.NextDelay(), _time, cancellationToken);
         }

@@ -133,6 +133,8 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
         string then = await ChangeAsync("reach/last", keys);
 
         Assert.DoesNotContain("shop-admin", (await Program.AskAsync("config", "diff", "reach/shop", then)).Output, StringComparison.Ordinal);
+        Assert.Equal(0, await Program.RunHereAsync("config", "rollback", "reach/shop", then, "--dry-run"));
+        Assert.Equal(0, await Program.RunHereAsync("config", "diff", "reach/shop", then));
         Assert.Equal(0, await Program.RunHereAsync("config", "rollback", "reach/shop", then));
 
         Assert.Equal(["then", "then", "now", "now"], keys.Select(key => stored.GetAsync(key).Result!.GetString()));

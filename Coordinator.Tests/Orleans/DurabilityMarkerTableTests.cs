@@ -149,7 +149,7 @@ public sealed class DurabilityMarkerTableTests(PostgresServer server) : StorageT
         using var leaving = new CancellationTokenSource();
         Task write = WriteAsync(row, Known(2, 2));
         Task leavesWriting = given.WriteAsync(Known(1, 1), leaving.Token), leavesReading = given.ReadAsync(leaving.Token);
-        await UntilAsync(() => Task.FromResult(_events.ContainsKey(3118)), "the database outage is logged");
+        await UntilAsync(() => Task.FromResult(_events.ContainsKey(2011)), "the database outage is logged");
         Assert.False(write.IsCompleted || leavesWriting.IsCompleted || leavesReading.IsCompleted);
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => leavesWriting.WaitAsync(WaitTimeout));

@@ -10,9 +10,13 @@ namespace Coordinator.Grains;
 public partial class GroupGateway
 {
     private const string OverloadedText = "The server has too many pending requests. Try again later.";
-    private const string NoLeaderText = "The group currently has no leader. The request was not executed.";
 
     private readonly GrantWaiter _grants;
+
+    /// <inheritdoc cref="Storage.DatabaseHealth.Outage"/>
+    internal string? Outage => Database?.Invoke()?.Outage;
+
+    private string NoLeaderText => WithOutage("The group currently has no leader. The request was not executed.");
 
     private ErrorCode NoLeaderCode => _stopping.IsCancellationRequested ? ErrorCode.Stopping : ErrorCode.NoQuorum;
 
@@ -45,10 +49,18 @@ public partial class GroupGateway
         var future = new CommandFuture(command);
         if (!leader.TryPost(future))
             return Rejected(FullCode, OverloadedText);
-        return command.OperationCase == Command.OperationOneofCase.AcquireLock
+        CommandAnswer response = command.OperationCase == Command.OperationOneofCase.AcquireLock
             ? await _grants.WaitAsync(command, future, leader, origin.StartedAt, abandoned)
             : await future.Response.WaitAsync(abandoned);
+        if (response.Result?.Error == ErrorCode.GrantsHeldBack && leader.Status.HeldBackUntilMs is > 0 and var until)
+            response.Message = $"No locks are granted until {DateTimeOffset.FromUnixTimeMilliseconds(until):u}. {ErrorText.Of(ErrorCode.GrantsHeldBack)}";
+        else if (response.Result?.Error is ErrorCode.OutcomeUnknown or ErrorCode.NoQuorum)
+            response.Message = WithOutage(response.Message);
+        return response;
     }
+
+    /// <summary>Appends the unavailable databases, if there are any, to an error message.</summary>
+    internal string WithOutage(string message) => Outage is { } outage ? $"{message} {outage}" : message;
 
     /// <summary>Creates the response for a command that was rejected without being proposed.</summary>
     private CommandAnswer Rejected(ErrorCode code, string message) =>

@@ -60,6 +60,7 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
             ActivationResult result = await TakeOverAndLoadAsync(key, takeOver, cancellationToken);
             if (result is ActivationResult.Activated { Peer: var peer })
             {
+                connections.Outage.End(log);
                 StorageLog.Activated(log, key, peer.Epoch, owner, peer.HardState.Term.Value, peer.Entries.Count);
                 await schema.TakeAsync(peer).WaitAsync(cancellationToken);
             }
@@ -72,7 +73,8 @@ internal sealed class Activations(DatabaseConnections connections, ConfirmedStep
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            StorageLog.ActivationUnavailable(log, key, e.Message);
+            if (!connections.Outage.Report(log, e))
+                StorageLog.ActivationUnavailable(log, key, e.Message);
             return new ActivationResult.Unavailable(e);
         }
     }

@@ -35,7 +35,9 @@ internal sealed class DatabaseConnections : IAsyncDisposable
 
     public DatabaseConnections(PeerDatabaseOptions options, TimeProvider time)
     {
-        _source = ConnectionSettings.Source(ConnectionSettings.Build(options), options.DataSource, VerifyAsync);
+        string connectionString = ConnectionSettings.Build(options);
+        Outage = new DatabaseOutage(connectionString, time);
+        _source = ConnectionSettings.Source(connectionString, options.DataSource, VerifyAsync);
         _reconnection = new DatabaseReconnectBackoff(options.ReconnectDelayMin, options.ReconnectDelayMax, time);
         _shared = new SemaphoreSlim(options.IsCompact ? 1 : ConnectionSettings.MaxShared);
         _checking = options.IsCompact ? _shared : new SemaphoreSlim(1);
@@ -45,6 +47,8 @@ internal sealed class DatabaseConnections : IAsyncDisposable
         WriteTimeout = options.WriteTimeout;
         CheckInterval = options.CheckInterval;
     }
+
+    public DatabaseOutage Outage { get; }
 
     public TimeSpan CheckInterval { get; }
 

@@ -39,6 +39,9 @@ public sealed record DatabaseHealth(
     /// </summary>
     public long System { get; init; }
 
+    /// <summary>The unavailable databases with their causes, or <see langword="null"/> if none is known.</summary>
+    internal string? Outage { get; init; }
+
     /// <inheritdoc cref="Peers.Storage.DatabaseConnections.RecentRejection"/>
     internal string? RecentRejection { get; init; }
 }

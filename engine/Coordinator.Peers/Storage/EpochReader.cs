@@ -98,7 +98,8 @@ internal sealed class EpochReader(DatabaseConnections connections, ILogger log) 
         catch (Exception e)
         {
             // After any error, return no result and use a new connection for the next request.
-            StorageLog.EpochsNotRead(log, e.Message);
+            if (!connections.Outage.Report(log, e))
+                StorageLog.EpochsNotRead(log, e.Message);
             await DropAsync();
             return null;
         }

@@ -73,20 +73,19 @@ internal sealed class HealthMonitor : IAsyncDisposable
     {
         try
         {
-            return await _connections.CheckAsync(ReadAsync, _stopping.Token);
+            DatabaseHealth found = await _connections.CheckAsync(ReadAsync, _stopping.Token);
+            _connections.Outage.End(_log);
+            return found;
         }
         catch (DatabaseRefusedException e)
         {
+            _connections.Outage.End(_log);
             return _health with { CheckedAt = _connections.Time.GetUtcNow(), Available = true, Refusals = e.Rejections ?? [e.Message] };
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
+            _connections.Outage.Begin(_log, e);
             // Keep the problems of the last check until a successful check clears them.
-            if (_health.Available)
-            {
-                StorageLog.CheckUnavailable(_log, e.Message);
-            }
-
             return _health with { Available = false };
         }
     }

@@ -34,7 +34,12 @@ public sealed class PeerDatabase : IAsyncDisposable
     /// <summary>Occurs on the health check loop when the result of a check differs from the previous result.</summary>
     public event Action<DatabaseHealth>? HealthChanged;
 
-    public DatabaseHealth Health => _connections.RecentRejection is { } reason ? _monitor.Health with { RecentRejection = reason } : _monitor.Health;
+    public DatabaseHealth Health => _connections.RecentRejection is null && Outage is null
+        ? _monitor.Health
+        : _monitor.Health with { RecentRejection = _connections.RecentRejection, Outage = Outage };
+
+    /// <inheritdoc cref="DatabaseOutage.Description"/>
+    internal string? Outage => _connections.Outage.Description;
 
     /// <summary>Connects to the database, rejects unsafe settings (safety rule 7) and migrates the schema.</summary>
     /// <exception cref="DatabaseRefusedException">
@@ -293,7 +298,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            StorageLog.ChunkNotWritten(_log, key, snapshotId, chunk, e.Message);
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.ChunkNotWritten(_log, key, snapshotId, chunk, e.Message);
             return false;
         }
     }
@@ -318,7 +324,8 @@ public sealed class PeerDatabase : IAsyncDisposable
         }
         catch (Exception e) when (DatabaseConnections.IsFault(e))
         {
-            StorageLog.GarbageNotDeleted(_log, key, e.Message);
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.GarbageNotDeleted(_log, key, e.Message);
         }
     }
 

@@ -131,7 +131,8 @@ internal sealed class SharedWriter : IAsyncDisposable
         catch (Exception e)
         {
             // Nothing was sent, so the writes definitely failed.
-            StorageLog.WritesNotSent(_log, writes.Count, e);
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.WritesNotSent(_log, writes.Count, e);
             return All(writes, WriteOutcome.Failed);
         }
 
@@ -144,7 +145,8 @@ internal sealed class SharedWriter : IAsyncDisposable
             // After the statement was sent, the outcome is unknown unless the server reported a rollback.
             await DropStatementAsync();
             WriteOutcome outcome = IsRolledBack(e) ? WriteOutcome.Failed : WriteOutcome.Unknown;
-            StorageLog.WritesLost(_log, writes.Count, outcome, e);
+            if (!_connections.Outage.Report(_log, e))
+                StorageLog.WritesLost(_log, writes.Count, outcome, e);
             return All(writes, outcome);
         }
     }

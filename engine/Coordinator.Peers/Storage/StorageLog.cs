@@ -46,8 +46,11 @@ internal static partial class StorageLog
     [LoggerMessage(2010, LogLevel.Debug, "A broken connection did not close cleanly")]
     public static partial void ConnectionNotClosed(ILogger log, Exception reason);
 
-    [LoggerMessage(2011, LogLevel.Warning, "The database health check failed: {Reason}")]
-    public static partial void CheckUnavailable(ILogger log, string reason);
+    [LoggerMessage(2011, LogLevel.Warning, "Database {Database} is unavailable: {Reason}")]
+    public static partial void DatabaseUnavailable(ILogger log, string database, string reason);
+
+    [LoggerMessage(2025, LogLevel.Information, "Database {Database} is available again after {Duration}")]
+    public static partial void DatabaseAvailable(ILogger log, string database, TimeSpan duration);
 
     [LoggerMessage(2012, LogLevel.Critical, "Writes are blocked because the database does not meet the requirements: {Refusals}")]
     public static partial void ServerRefused(ILogger log, string refusals);

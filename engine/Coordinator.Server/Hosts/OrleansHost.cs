@@ -210,7 +210,7 @@ internal sealed class OrleansHost : SiloHost
         ClusterRestore? restore, ILoggerFactory loggers)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        builder.Services.AddSingleton(loggers);
+        builder.Services.AddSingleton<ILoggerFactory>(_ => new OutageLoggers(loggers, connectionString));
         // Replace the default host lifetime, because StopSignals handles Ctrl-C and the other stop signals.
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         // These options apply to clients that connect through the Orleans cluster.

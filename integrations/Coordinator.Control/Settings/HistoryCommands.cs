@@ -123,12 +123,38 @@ internal static class HistoryCommands
         };
         Argument<long?> revision = new("revision") { Description = "The revision to restore. Alternatively, use --at.", Arity = ArgumentArity.ZeroOrOne };
         Option<ReadTime?> at = TimeOptions.Make("--at", "Restores the revision that was current at this time.");
-        Command rollBack =
-            new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.") { prefix, revision, at };
+        Option<bool> dryRun = new("--dry-run") { Description = "Shows the changes without applying them." };
+        Option<bool> yes = new("--yes", "-y") { Description = "Does not ask for confirmation on a terminal." };
+        Command rollBack = new("rollback", "Restores the keys under a prefix to their values at a revision or time, as one new revision.")
+        {
+            prefix, revision, at, dryRun, yes,
+        };
         rollBack.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             long then = await RevisionAsync(parsed, client, parsed.GetRequiredValue(prefix), parsed.GetValue(revision), at, cancelled);
+            ShownChange[] changes = await RollbackPreview.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled);
+            if (parsed.GetValue(dryRun))
+            {
+                if (Output.IsJson(parsed))
+                    Array.ForEach(changes, Output.WriteJson);
+                else
+                    RollbackPreview.Write(Console.Out, changes);
+                return ExitCode.Done;
+            }
+            // Standard output contains only the revision, which scripts parse.
+            if (changes.Length > 0)
+                RollbackPreview.Write(Console.Error, changes);
+            if (changes.Length > 0 && !parsed.GetValue(yes) && RollbackPreview.IsTerminal)
+            {
+                if (!await RollbackPreview.ConfirmAsync(cancelled))
+                {
+                    await Console.Error.WriteLineAsync("coordctl: nothing was rolled back.");
+                    return ExitCode.No;
+                }
+                if (!(await RollbackPreview.ReadAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled)).SequenceEqual(changes))
+                    throw new ConditionFailedException("The keys changed after they were listed. Nothing was rolled back. Run the command again.");
+            }
             if (await KeyFolder.RollBackAsync(client.Configuration, parsed.GetRequiredValue(prefix), then, cancelled) is not { } made)
             {
                 await Console.Error.WriteLineAsync(

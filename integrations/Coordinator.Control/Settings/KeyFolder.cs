@@ -56,7 +56,7 @@ internal static class KeyFolder
     private static bool Holds(string name, string key) =>
         IsPrefix(name) || key == name || Separators.Any(separator => key.StartsWith(name + separator, StringComparison.Ordinal));
 
-    private static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
+    public static bool IsPrefix(string name) => name.Length == 0 || Separators.Any(separator => name.EndsWith(separator, StringComparison.Ordinal));
 
     /// <summary>
     /// Rolls back all changed keys in one transaction. If they do not fit in one transaction, only the key that equals
@@ -65,15 +65,7 @@ internal static class KeyFolder
     private static async Task<long> RollBackAtOnceAsync(
         CoordinatorConfiguration configuration, string name, ConfigSnapshot then, ConfigSnapshot now, CancellationToken cancelled)
     {
-        // Keys that are bound to a session are neither changed nor restored. The server's rollback of a prefix skips
-        // them too.
-        Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
-        (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed =
-        [
-            .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
-                .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
-        ];
+        (string Key, ConfigEntry? Now, ConfigEntry? Then)[] changed = FindChanges(then, now);
         // Each key counts twice toward the transaction's operation limit, once for its condition and once for its
         // write.
         if (changed.Length * 2 > Limits.TransactionOperationsMax || changed.Sum(pair => pair.Then?.Value.Length ?? 0) > Limits.ValueBytesMax)
@@ -85,6 +77,20 @@ internal static class KeyFolder
             .Then([.. changed.Select(pair => pair.Then is null ? Step.Delete(pair.Key) : Step.Put(pair.Key, pair.Then.Value.Span, pair.Then.ContentType))])
             .ExecuteAsync(cancelled);
         return result.Succeeded ? result.Revision : throw new ConditionFailedException($"{name} was changed concurrently. Nothing was rolled back.");
+    }
+
+    /// <summary>Returns the keys that a rollback writes or deletes.</summary>
+    public static (string Key, ConfigEntry? Now, ConfigEntry? Then)[] FindChanges(ConfigSnapshot then, ConfigSnapshot now)
+    {
+        // Keys that are bound to a session are neither changed nor restored. The server's rollback of a prefix skips
+        // them too.
+        Dictionary<string, ConfigEntry> present = now.Entries.ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+        Dictionary<string, ConfigEntry> former = then.Entries.Where(entry => entry.SessionId is null).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
+        return
+        [
+            .. present.Keys.Union(former.Keys).Select(key => (Key: key, Now: present.GetValueOrDefault(key), Then: former.GetValueOrDefault(key)))
+                .Where(pair => pair.Now?.SessionId is null && !IsSame(pair.Now, pair.Then)),
+        ];
     }
 
     private static bool IsSame(ConfigEntry? one, ConfigEntry? other) => one is null || other is null

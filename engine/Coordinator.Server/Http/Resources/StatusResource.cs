@@ -54,7 +54,7 @@ internal sealed class StatusResource(CheckedGateway gateway)
         }
         return IsReady
             ? HttpResponses.WriteAsync(context, ResponseJson.Default.HealthJson, new("ready", StatusJson.WeakestOf(groups).Durability?.FaultsTolerated))
-            : Problems.WriteAsync(context, ErrorCode.NoQuorum, WhyNotReady());
+            : Problems.WriteAsync(context, ErrorCode.NoQuorum, gateway.Gateways[0].WithOutage(WhyNotReady()));
     }
 
     private string WhyNotReady()

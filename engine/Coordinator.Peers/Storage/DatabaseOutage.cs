@@ -1,0 +1,69 @@
+using Coordinator.Grains.Storage;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Coordinator.Peers.Storage;
+
+/// <summary>Tracks whether a database is unavailable. This type is thread-safe.</summary>
+/// <remarks>
+/// Invariants: an outage is logged once when it starts and once when it ends, however many operations fail. The
+/// description never contains credentials.
+/// </remarks>
+internal sealed class DatabaseOutage(string connectionString, TimeProvider time)
+{
+    private readonly string _name = NameOf(new NpgsqlConnectionStringBuilder(connectionString));
+    private readonly Lock _gate = new();
+    private volatile string? _description;
+    private long _since;
+
+    /// <summary>Names the database and the cause. Null if the database is available.</summary>
+    public string? Description => _description;
+
+    /// <summary>Returns whether the exception shows an unavailable database rather than one failed statement.</summary>
+    public static bool IsOutage(Exception e) => e is PostgresException reported
+        ? reported.InvariantSeverity is "FATAL" or "PANIC" || reported.IsPoolerOutage()
+        : e is not (DatabaseRefusedException or UnconfirmedException or CorruptRowException) && DatabaseConnections.IsFault(e);
+
+    /// <summary>Reports a failed operation.</summary>
+    /// <returns><see langword="false"/> if the failure is no outage, in which case the caller must log it.</returns>
+    public bool Report(ILogger log, Exception failure)
+    {
+        if (!IsOutage(failure))
+            return false;
+        Begin(log, failure);
+        return true;
+    }
+
+    /// <summary>Starts an outage, or updates the cause of the current outage.</summary>
+    public void Begin(ILogger log, Exception failure)
+    {
+        string reason = (failure is NpgsqlException { InnerException: System.Net.Sockets.SocketException socket } ? socket : failure).Message.TrimEnd('.');
+        lock (_gate)
+        {
+            bool isNew = _description is null;
+            _description = $"Database {_name} is unavailable: {reason}.";
+            if (!isNew)
+                return;
+            _since = time.GetTimestamp();
+            StorageLog.DatabaseUnavailable(log, _name, reason);
+        }
+    }
+
+    /// <summary>Reports that the database has responded.</summary>
+    public void End(ILogger log)
+    {
+        if (_description is null)
+            return;
+        lock (_gate)
+        {
+            if (_description is null)
+                return;
+            _description = null;
+            StorageLog.DatabaseAvailable(log, _name, time.GetElapsedTime(_since));
+        }
+    }
+
+    private static string NameOf(NpgsqlConnectionStringBuilder settings) =>
+        $"{settings.Host}{(settings.Host?.Contains(':', StringComparison.Ordinal) == true ? "" : $":{settings.Port}")}"
+        + $"/{settings.Database ?? settings.Username}";
+}

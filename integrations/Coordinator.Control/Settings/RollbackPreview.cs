@@ -1,0 +1,41 @@
+using Coordinator.Client;
+using Coordinator.Configuration;
+
+namespace Coordinator.Control;
+
+/// <summary>Computes and prints the changes that "config rollback" makes.</summary>
+internal static class RollbackPreview
+{
+    public static async Task<ShownChange[]> ReadAsync(CoordinatorConfiguration configuration, string name, long revision, CancellationToken cancelled)
+    {
+        string folder = KeyFolder.IsPrefix(name) ? SettingPath.ToPrefix(name) : name;
+        ConfigSnapshot then = await KeyFolder.ReadAsync(configuration, folder, revision, cancelled);
+        ConfigSnapshot now = await KeyFolder.ReadAsync(configuration, folder, null, cancelled);
+        return [.. KeyFolder.FindChanges(then, now).OrderBy(change => change.Key, StringComparer.Ordinal).Select(change => new ShownChange(
+            change.Then is null ? ConfigChangeKind.Deleted : ConfigChangeKind.Put, change.Key, change.Now is { } present ? ShownEntry.Of(present) : null,
+            change.Then is { } former ? ShownEntry.Of(former) : null, Revision: null))];
+    }
+
+    /// <summary>Prints the changes with secrets masked, followed by their number.</summary>
+    public static void Write(TextWriter output, ShownChange[] changes)
+    {
+        foreach (ShownChange change in changes)
+        {
+            if (change.Before is { } before)
+                output.WriteLine(Output.Printable($"- {change.Key} = {before.Listed}"));
+            if (change.Now is { } after)
+                output.WriteLine(Output.Printable($"+ {change.Key} = {after.Listed}"));
+        }
+        output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
+    }
+
+    /// <summary>Whether a person can respond to a prompt. A script that redirects any stream is never prompted.</summary>
+    public static bool IsTerminal => !Console.IsInputRedirected && !Console.IsOutputRedirected && !Console.IsErrorRedirected;
+
+    public static async Task<bool> ConfirmAsync(CancellationToken cancelled)
+    {
+        await Console.Error.WriteAsync("Apply these changes? [y/N] ");
+        string? response = await Task.Run(Console.ReadLine, cancelled).WaitAsync(cancelled);
+        return response?.Trim().ToUpperInvariant() is "Y" or "YES";
+    }
+}
