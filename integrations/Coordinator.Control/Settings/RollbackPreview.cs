@@ -29,7 +29,7 @@ internal static class RollbackPreview
         output.WriteLine($"{changes.Count(change => change.Now is not null)} to write, {changes.Count(change => change.Now is null)} to delete");
     }
 
-    /// <summary>Whether a person can respond to a prompt. A script that redirects any stream is never prompted.</summary>
+    /// <summary>Whether a person can respond to a prompt, which requires that no stream is redirected.</summary>
     public static bool IsTerminal => !Console.IsInputRedirected && !Console.IsOutputRedirected && !Console.IsErrorRedirected;
 
     public static async Task<bool> ConfirmAsync(CancellationToken cancelled)
