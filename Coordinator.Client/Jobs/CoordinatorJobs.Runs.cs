@@ -104,10 +104,11 @@ public partial class CoordinatorJobs
     /// </summary>
     /// <param name="scheduledFor">The due time in the schedule's time zone.</param>
     /// <param name="attempt">The one-based attempt number.</param>
+    /// <param name="partition">The value of <see cref="JobRun.Partition"/>.</param>
     /// <returns>The run, or <see langword="null"/> if the job's lock is held.</returns>
     /// <exception cref="CoordinatorException">The run cannot be started. The code gives the reason.</exception>
     [AsyncMethodBuilder(typeof(CallerTask<>))]
-    internal async Task<JobRun?> TryStartAsync(string name, StartRun run, DateTimeOffset scheduledFor, int attempt)
+    internal async Task<JobRun?> TryStartAsync(string name, StartRun run, DateTimeOffset scheduledFor, int attempt, string? partition = null)
     {
         AcquireRequest request = new()
         {
@@ -117,7 +118,7 @@ public partial class CoordinatorJobs
             TraceId = AcquireOptions.CurrentTraceId,
         };
         Holding? holding = await _groups.TryAcquireAsync(request, TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false);
-        return holding is null ? null : new JobRun(_groups.Of(name), holding, scheduledFor, attempt);
+        return holding is null ? null : new JobRun(_groups.Of(name), holding, scheduledFor, attempt, partition);
     }
 
     private async IAsyncEnumerable<StreamItem.Jobs> ChangesAsync(

@@ -14,10 +14,11 @@ namespace Coordinator.Client;
 /// </remarks>
 public class JobRun : HoldingHandle
 {
-    internal JobRun(ClientRuntime runtime, Holding holding, DateTimeOffset scheduledFor, int attempt) : base(runtime, holding)
+    internal JobRun(ClientRuntime runtime, Holding holding, DateTimeOffset scheduledFor, int attempt, string? partition = null) : base(runtime, holding)
     {
         ScheduledFor = scheduledFor;
         Attempt = attempt;
+        Partition = partition;
     }
 
     /// <summary>Initializes a new instance of the <see cref="JobRun"/> class for mocking.</summary>
@@ -38,6 +39,12 @@ public class JobRun : HoldingHandle
     /// history still contains an earlier attempt.
     /// </summary>
     public virtual int Attempt { get; } = 1;
+
+    /// <summary>
+    /// Gets the name from the job's partition source that this run is for, such as a tenant ID. The value is
+    /// <see langword="null"/> if the job has no partition source.
+    /// </summary>
+    public virtual string? Partition { get; }
 
     /// <summary>
     /// Releases the lock and reports the result of the run. The result is ignored if the lock was already released.

@@ -43,6 +43,7 @@ internal static class Instruments
         RuntimeHelpers.RunClassConstructor(typeof(RequestMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(typeof(ClientMetrics).TypeHandle);
         RuntimeHelpers.RunClassConstructor(JobTelemetry.TypeHandle);
+        RuntimeHelpers.RunClassConstructor(JobTelemetry.Assembly.GetType("Coordinator.Hosting.PartitionTelemetry", throwOnError: true)!.TypeHandle);
         using GroupGauges groups = new([], TimeProvider.System);
         SiloWarningChecks monitor = new([], null, new SiloWarnings(), NullLogger.Instance, TimeProvider.System);
         using SiloGauges silo = new(new Dictionary<string, string>(), monitor, null);

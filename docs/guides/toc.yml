@@ -4,6 +4,8 @@
   href: fencing.md
 - name: Leader election
   href: leader-election.md
+- name: Partitioned services
+  href: partitions.md
 - name: Scheduled jobs
   href: jobs.md
 - name: Configuration

@@ -51,7 +51,8 @@ internal static class CommandTree
         Command[] commands =
         [
             LockAndElectCommands.BuildLock(signals), LockAndElectCommands.BuildElect(signals), LeaseCommands.Build(),
-            JobCommands.List(), JobCommands.Build(signals), HoldingCommands.Why(), HoldingCommands.Holders(), HeldCommand.Build(),
+            JobCommands.List(), JobCommands.Build(signals), PartitionCommands.List(), PartitionCommands.Build(),
+            HoldingCommands.Why(), HoldingCommands.Holders(), HeldCommand.Build(),
             HoldingCommands.RequestRelease(), HoldingCommands.ForceRelease(), ConfigCommands.Build(), ClusterCommands.Status(), ClusterCommands.Sessions(),
             PeerCommands.Build(), ClusterCommands.TransferLeader(), ClusterCommands.ConfirmUpgrade(),
             HoldBackCommand.Build(), OperatorCommands.Snapshot(), OperatorCommands.Recover(),

@@ -98,6 +98,9 @@ internal static class AccessMatrix
         ["POST /v1/leases/{name}/release"] = Hold,
         ["POST /v1/leases/{name}/force-release"] = Force,
         ["POST /v1/leases/{name}/request-release"] = Hold,
+        // No service exists in these tests, so the routes read only keys. The locks of a service also require See.
+        ["GET /v1/partitions"] = Read,
+        ["GET /v1/partitions/{name}"] = Read,
         ["GET /v1/jobs"] = See,
         ["GET /v1/jobs/{name}"] = See,
         ["DELETE /v1/jobs/{name}"] = Force,

@@ -129,6 +129,8 @@ internal static class HttpBadInputTable
             ("""{"at":"2026-12-31T02:00:00Z","from":"2026-12-31T02:00:00Z"}""", ErrorCode.InvalidRequest)),
         ["GET /v1/keys"] = new("{}", [.. Page, Prefix("prefix"), Text, Flag("folders"), Word("after")],
             ("""{"text":"a","folders":true}""", ErrorCode.InvalidRequest)),
+        ["GET /v1/partitions"] = Listing,
+        ["GET /v1/partitions/{name}"] = new("{}", [.. Page, Prefix("after"), Word("unowned")]),
         ["GET /v1/jobs"] = new("{}", [.. Page, Prefix("prefix"), Prefix("after"), Word("abandoned"), Amount("runs")]),
         ["GET /v1/jobs/{name}"] = new("{}", [Word("consistency"), Amount("runs")]),
         ["DELETE /v1/jobs/{name}"] = Nothing,

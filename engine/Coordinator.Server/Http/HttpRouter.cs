@@ -22,6 +22,7 @@ internal sealed class HttpRouter(
         .. new SearchResource(gateway).Routes,
         .. new PastHoldingResource(gateway).Routes,
         .. new JobResource(gateway, options).Routes,
+        .. new PartitionResource(gateway).Routes,
         .. new ConfigResource(gateway, options, streams).Routes,
         .. new TransactionResource(gateway).Routes,
         .. new ReleaseResource(gateway, options).Routes,

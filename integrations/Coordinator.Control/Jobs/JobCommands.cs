@@ -47,7 +47,7 @@ internal static class JobCommands
         {
             await using CoordinatorClient client = Connection.Open(parsed);
             if (await client.Jobs.GetAsync(parsed.GetRequiredValue(Name), cancelled) is not { } job)
-                return await ReportMissingAsync(parsed);
+                return await ReportMissingAsync(client, parsed, cancelled);
             if (Output.IsJson(parsed))
                 Output.WriteJson(job);
             else
@@ -70,7 +70,7 @@ internal static class JobCommands
                     $"coordctl: no instance is available to run {name}. If the job is in a crontab, run its command line with --now.");
                 return ExitCode.No;
             }
-            return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await ReportMissingAsync(parsed);
+            return await client.Jobs.RunNowAsync(name, cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
         });
         return run;
     }
@@ -81,15 +81,32 @@ internal static class JobCommands
         command.SetAction(async (parsed, cancelled) =>
         {
             await using CoordinatorClient client = Connection.Open(parsed);
-            return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(parsed);
+            return await change(client.Jobs, parsed.GetRequiredValue(Name), cancelled) ? ExitCode.Done : await ReportMissingAsync(client, parsed, cancelled);
         });
         return command;
     }
 
-    public static async Task<int> ReportMissingAsync(ParseResult parsed)
+    public static async Task<int> ReportMissingAsync(CoordinatorClient client, ParseResult parsed, CancellationToken cancelled)
     {
-        await Console.Error.WriteLineAsync($"coordctl: job {parsed.GetValue(Name)} does not exist.");
+        string name = parsed.GetRequiredValue(Name);
+        string hint = await FindJobUnderAsync(client, name, cancelled) is { } job
+            ? $" If it has a partition source, each partition is a separate job, such as {job.Name}. Run \"coordctl jobs {name}/\" to list them."
+            : "";
+        await Console.Error.WriteLineAsync(Output.Printable($"coordctl: job {name} does not exist.{hint}"));
         return ExitCode.No;
+    }
+
+    private static async Task<JobDescription?> FindJobUnderAsync(CoordinatorClient client, string name, CancellationToken cancelled)
+    {
+        try
+        {
+            return await client.Jobs.ListAsync($"{name}/", cancellationToken: cancelled).FirstOrDefaultAsync(cancelled);
+        }
+        // The hint is optional. The caller might not be allowed to list jobs, or the prefix might be too long.
+        catch (Exception e) when (e is CoordinatorException or ArgumentException)
+        {
+            return null;
+        }
     }
 
     private static void Write(JobDescription job)

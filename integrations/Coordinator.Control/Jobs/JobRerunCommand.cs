@@ -17,7 +17,7 @@ internal static class JobRerunCommand
             string jobName = parsed.GetRequiredValue(name);
             ReadTime time = parsed.GetValue(due)!.Value;
             if (await client.Jobs.GetAsync(jobName, cancelled) is not { } job)
-                return await JobCommands.ReportMissingAsync(parsed);
+                return await JobCommands.ReportMissingAsync(client, parsed, cancelled);
             if (FindDueTime(job, time.At, out DateTimeOffset? earlier) is not { } scheduledFor)
             {
                 string hint = earlier is { } before ? $" The previous due time is \"{TimeText.Format(before)}\"." : "";
@@ -25,7 +25,7 @@ internal static class JobRerunCommand
                 return ExitCode.No;
             }
             if (!await client.Jobs.RerunAsync(jobName, scheduledFor, cancelled))
-                return await JobCommands.ReportMissingAsync(parsed);
+                return await JobCommands.ReportMissingAsync(client, parsed, cancelled);
             string start = job.InstanceCount > 0 ? "" : " No instance is available to start it. If the job is in a crontab, run its command line with --now.";
             await Console.Error.WriteLineAsync($"coordctl: requested a rerun of {jobName} for {time}.{start}");
             return ExitCode.Done;

@@ -9,7 +9,7 @@ namespace Coordinator.Hosting;
 internal static partial class BackgroundWorkLog
 {
     [LoggerMessage(4240, LogLevel.Information,
-        "Background work is disabled by BackgroundWorkOptions.Enabled. This instance does not run leader services or scheduled jobs")]
+        "Background work is disabled by BackgroundWorkOptions.Enabled. This instance does not run leader services, partitioned services or jobs")]
     public static partial void Disabled(ILogger log);
 
     [LoggerMessage(4241, LogLevel.Information, "Background work is now enabled on this instance")]

@@ -1,6 +1,6 @@
 namespace Coordinator.Hosting;
 
-/// <summary>Options that control the leader services and scheduled jobs of this instance.</summary>
+/// <summary>Options that control the leader services, partitioned services and jobs of this instance.</summary>
 /// <remarks>
 /// Options that are bound to a configuration section take effect when the configuration is reloaded. See
 /// <see cref="BackgroundWorkServiceCollectionExtensions.ConfigureBackgroundWork"/>.
@@ -8,13 +8,13 @@ namespace Coordinator.Hosting;
 public sealed class BackgroundWorkOptions
 {
     /// <summary>
-    /// Gets or sets a value indicating whether this instance runs leader services and scheduled jobs. The default is
+    /// Gets or sets a value indicating whether this instance runs services and scheduled jobs. The default is
     /// <see langword="true"/>.
     /// </summary>
     /// <remarks>
-    /// When the value changes to <see langword="false"/>, leader services are canceled, and job runs in progress follow
-    /// <see cref="ScheduledJobOptions.OnStop"/>. Startup tasks always run, because the instance needs them to serve
-    /// requests.
+    /// When the value changes to <see langword="false"/>, leader and partitioned services are canceled, and job runs in
+    /// progress follow <see cref="ScheduledJobOptions.OnStop"/>. Startup tasks always run, because the instance needs
+    /// them to serve requests.
     /// </remarks>
     public bool Enabled { get; set; } = true;
 

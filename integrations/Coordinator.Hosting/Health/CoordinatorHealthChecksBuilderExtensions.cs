@@ -21,6 +21,9 @@ public static class CoordinatorHealthChecksBuilderExtensions
     /// </summary>
     public const string JobsTag = "jobs";
 
+    /// <summary>The tag of the partitions check, which fails while a partitioned service needs attention.</summary>
+    public const string PartitionsTag = "partitions";
+
     /// <summary>
     /// Adds the readiness check <c>coordinator-ready</c> with <see cref="ReadyTag"/> and the liveness check
     /// <c>coordinator-live</c> with <see cref="LiveTag"/>.
@@ -52,6 +55,7 @@ public static class CoordinatorHealthChecksBuilderExtensions
                     services.GetCoordinatorClient(options.ClientKey), services.GetServices<LeaderState>(), options),
                 HealthStatus.Unhealthy, [LiveTag]));
     }
+
     /// <summary>
     /// Adds a health check that is tagged with <see cref="JobsTag"/>. It verifies that each of the application's
     /// scheduled jobs has succeeded in time, regardless of which instance ran it.
@@ -75,5 +79,21 @@ public static class CoordinatorHealthChecksBuilderExtensions
         return builder.Add(new HealthCheckRegistration(
             name, services => new JobsCheck(services.GetService<JobStates>(), services.GetService<TimeProvider>() ?? TimeProvider.System),
             failureStatus, [JobsTag]));
+    }
+
+    /// <summary>
+    /// Adds a health check that is tagged with <see cref="PartitionsTag"/>. It reports partitions that have had no
+    /// owner for 30 seconds, partitions that ignore their cancellation, and problems with a partition source.
+    /// </summary>
+    /// <param name="builder">The health checks builder.</param>
+    /// <param name="name">The name of the check.</param>
+    /// <param name="failureStatus">The status to report for a problem. The default is degraded.</param>
+    /// <returns>The builder, so that calls can be chained.</returns>
+    public static IHealthChecksBuilder AddCoordinatorPartitions(
+        this IHealthChecksBuilder builder, string name = "coordinator-partitions", HealthStatus failureStatus = HealthStatus.Degraded)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.Add(new HealthCheckRegistration(
+            name, services => new PartitionsCheck(services.GetServices<PartitionedServiceState>()), failureStatus, [PartitionsTag]));
     }
 }

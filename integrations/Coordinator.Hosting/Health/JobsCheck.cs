@@ -15,6 +15,7 @@ internal sealed class JobsCheck(JobStates? jobs, TimeProvider time) : IHealthChe
         DateTimeOffset now = time.GetUtcNow();
         string[] problems =
         [
+            .. (jobs?.Partitioned ?? []).Select(job => job.SourceProblem is { } problem ? $"Job \"{job.Name}\": {problem}" : null).OfType<string>(),
             .. (jobs?.All ?? []).Select(job => job.FindProblem(now) is { } problem ? $"Job \"{job.Name}\": {problem}" : null).OfType<string>(),
         ];
         string more = problems.Length > MaxListed ? $" {problems.Length - MaxListed} more jobs have problems." : "";

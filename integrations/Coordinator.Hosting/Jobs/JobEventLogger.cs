@@ -16,9 +16,9 @@ internal sealed class JobEventLogger(ILogger log)
         bool isInForce = now.Schedule == state.Schedule.Text;
         bool wasInForce = before is null || before.Schedule == state.Schedule.Text;
         if (!isInForce && wasInForce)
-            JobLog.Replaced(log, state.Name, now.Schedule, state.Schedule.Text);
+            JobLog.Replaced(LogOf(state), state.Name, now.Schedule, state.Schedule.Text);
         else if (isInForce && !wasInForce)
-            JobLog.InForce(log, state.Name, state.Schedule.Text);
+            JobLog.InForce(LogOf(state), state.Name, state.Schedule.Text);
         if (isInForce && before?.ScheduleVersion != now.ScheduleVersion)
             ReportUncheckedRuns(state, now);
         if (now.Runs is not [{ Outcome: RunOutcome.Lost } last, ..])
@@ -29,9 +29,9 @@ internal sealed class JobEventLogger(ILogger log)
         // No instance executed this run. Every instance logs it, because a single instance might miss it among several
         // such records.
         if (isNew && last is { Instance.Length: 0, Message.Length: > 0 })
-            JobLog.Unknown(log, state.Name, DueOf(state, last), NextOf(state, now));
+            JobLog.Unknown(LogOf(state), state.Name, DueOf(state, last), NextOf(state, now));
         else if (isNew && state.IsEnded(last.Token))
-            JobLog.EndNotTold(log, null, state.Name, DueOf(state, last), NextOf(state, now));
+            JobLog.EndNotTold(LogOf(state), null, state.Name, DueOf(state, last), NextOf(state, now));
         else if (isNew && !state.HasRun(last.Token))
             _ = ReportLossAsync(jobs, state, now);
     }
@@ -45,7 +45,7 @@ internal sealed class JobEventLogger(ILogger log)
         DateTimeOffset lastDue = DateTimeOffset.FromUnixTimeMilliseconds(now.DueAfterUnixMs);
         DateTimeOffset changed = DateTimeOffset.FromUnixTimeMilliseconds(now.ScheduleSinceUnixMs);
         if (now is { Paused: false, EarlierSchedules.Count: 0, DueAfterUnixMs: > 0 } && state.Schedule.After(lastDue) <= changed)
-            JobLog.MissedRunsUnchecked(log, state.Name, state.Schedule.InZone(lastDue), state.Schedule.InZone(changed));
+            JobLog.MissedRunsUnchecked(LogOf(state), state.Name, state.Schedule.InZone(lastDue), state.Schedule.InZone(changed));
     }
 
     /// <summary>
@@ -66,8 +66,10 @@ internal sealed class JobEventLogger(ILogger log)
             // If the query fails, logging the loss twice is better than not logging it.
         }
         JobRunInfo lost = now.Runs[0];
-        JobLog.LostElsewhere(log, state.Name, DueOf(state, lost), lost.Instance, NextOf(state, now));
+        JobLog.LostElsewhere(LogOf(state), state.Name, DueOf(state, lost), lost.Instance, NextOf(state, now));
     }
+
+    private ILogger LogOf(JobState state) => state.Partition?.Log ?? log;
 
     private static DateTimeOffset DueOf(JobState state, JobRunInfo run) =>
         state.Schedule.InZone(DateTimeOffset.FromUnixTimeMilliseconds(run.DueUnixMs));

@@ -149,6 +149,7 @@ internal sealed class JobExecution(
             StopReason.Limit => $"The run exceeded its {nameof(ScheduledJobOptions.TimeLimit)} of {Options.TimeLimit}.",
             StopReason.NextRun => "The next run was due.",
             StopReason.Instance => "The instance is stopping.",
+            StopReason.Disabled when state.Partition is not null => "The partition was removed, or the job was disabled on this instance.",
             StopReason.Disabled => "The job was disabled on this instance.",
             _ => $"A stop was requested: {_run.ReleaseReason}".TrimEnd(),
         };

@@ -14,9 +14,7 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobEventLogge
 {
     /// <summary>Limits concurrent registrations, so that they do not use up the client's open requests.</summary>
     private readonly ConcurrencyLimit _requests = new(64);
-    private readonly Lock _gate = new();
-    private readonly Dictionary<JobState, CoordinatorJobs> _assigned = [];
-    private readonly Dictionary<CoordinatorJobs, (CoordinatorJobs Jobs, int Count)> _filling = [];
+    private readonly JobSessions _sessions = new();
     private readonly ConcurrentDictionary<(CoordinatorJobs, int), GroupFollower> _groups = new();
     private readonly ConcurrentDictionary<JobState, GroupFollower> _ofJobs = new();
 
@@ -33,7 +31,7 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobEventLogge
     public async Task FollowAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
     {
         using IDisposable slot = await _requests.EnterAsync(stopping);
-        CoordinatorJobs jobs = Assign(ofClient, state);
+        CoordinatorJobs jobs = _sessions.Assign(ofClient, state);
         int group = await jobs.GroupOfAsync(state.Name, stopping);
         // The job might have been disabled during the wait, and must then not replace the cluster's schedule.
         if (!state.IsEnabled)
@@ -68,33 +66,19 @@ internal sealed class JobFollowers(TimeProvider time, ILogger log, JobEventLogge
     public async Task<bool> TryUnregisterAsync(CoordinatorJobs ofClient, JobState state, CancellationToken stopping)
     {
         if (!_ofJobs.TryGetValue(state, out GroupFollower? follower))
+        {
+            _sessions.Release(state);
             return true;
+        }
         using IDisposable slot = await _requests.EnterAsync(stopping);
         // A request that fails can still take effect, so the job must be registered again when it is enabled.
         follower.Expect(state);
-        if (!await Assign(ofClient, state).TryUnregisterAsync(state.Name, stopping))
+        if (!await _sessions.Assign(ofClient, state).TryUnregisterAsync(state.Name, stopping))
             return false;
         _ofJobs.TryRemove(state, out _);
         follower.Forget(state);
+        _sessions.Release(state);
         state.Unregistered();
         return true;
-    }
-
-    /// <summary>
-    /// Returns the sessions in which a job is registered. A session can register a limited number of jobs, so further
-    /// jobs use further sessions of the same client. Runs always use the client's first session.
-    /// </summary>
-    private CoordinatorJobs Assign(CoordinatorJobs ofClient, JobState state)
-    {
-        lock (_gate)
-        {
-            if (_assigned.TryGetValue(state, out CoordinatorJobs? assigned))
-                return assigned;
-            (CoordinatorJobs jobs, int count) = _filling.GetValueOrDefault(ofClient, (ofClient, 0));
-            if (count == CoordinatorJobs.MaxJobsPerSession)
-                (jobs, count) = (jobs.InNextSession(), 0);
-            _filling[ofClient] = (jobs, count + 1);
-            return _assigned[state] = jobs;
-        }
     }
 }

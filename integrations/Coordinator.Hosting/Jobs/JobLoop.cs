@@ -30,8 +30,13 @@ internal sealed class JobLoop(
     private bool _hasLoggedRegistered;
 
     /// <summary>
-    /// Waits for and starts the job's runs until <paramref name="stopping"/> is canceled. A run can still be in
-    /// progress when this method ends.
+    /// A callback that runs when the job is disabled, unregistered and not running. It returns whether the loop ends.
+    /// </summary>
+    public Func<bool>? TryRetire { get; init; }
+
+    /// <summary>
+    /// Waits for and starts the job's runs until <paramref name="stopping"/> is canceled or the job is retired. A run
+    /// can still be in progress when this method is canceled.
     /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
@@ -42,12 +47,12 @@ internal sealed class JobLoop(
             Task changed = state.Changed;
             try
             {
-                if (!state.IsEnabled)
-                    await WaitWhileDisabledAsync(changed, stopping);
-                else if (!followers.IsFollowing(state))
-                    await RegisterAsync(stopping);
+                if (state.IsEnabled)
+                    await (followers.IsFollowing(state) ? StepAsync(changed, stopping) : RegisterAsync(stopping));
+                else if (await TryUnregisterAsync(stopping) && TryRetire?.Invoke() == true)
+                    return;
                 else
-                    await StepAsync(changed, stopping);
+                    await changed.WaitAsync(stopping);
             }
             catch (Exception e) when (e is CoordinatorException or TimeoutException)
             {
@@ -59,16 +64,20 @@ internal sealed class JobLoop(
         }
     }
 
-    private async Task WaitWhileDisabledAsync(Task changed, CancellationToken stopping)
+    /// <summary>Ends the registration of a disabled job.</summary>
+    /// <returns>Whether the job is no longer registered.</returns>
+    private async Task<bool> TryUnregisterAsync(CancellationToken stopping)
     {
         // A run in progress still needs the job's updates, so the registration ends after the run.
-        if (!state.RunsHere && !await followers.TryUnregisterAsync(client.Jobs, state, stopping) && !_hasLoggedRegistered)
+        bool isRunning = state.RunsHere;
+        bool isUnregistered = !isRunning && await followers.TryUnregisterAsync(client.Jobs, state, stopping);
+        if (!isRunning && !isUnregistered && !_hasLoggedRegistered)
         {
             _hasLoggedRegistered = true;
             JobLog.StaysRegistered(log, state.Name);
         }
         state.Failure = null;
-        await changed.WaitAsync(stopping);
+        return isUnregistered;
     }
 
     private async Task RegisterAsync(CancellationToken stopping)
@@ -181,7 +190,7 @@ internal sealed class JobLoop(
         JobRun? run;
         try
         {
-            run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt);
+            run = await client.Jobs.TryStartAsync(state.Name, start, state.Schedule.InZone(due), step.Attempt, state.Partition?.Name);
         }
         catch (CoordinatorException e) when (IsStaleJobState(e.Code))
         {

@@ -42,7 +42,17 @@ internal sealed class JobRunner(
             settings.State.Options.Scopes.Check(scopes);
             // Resolve the client now, so that a missing registration fails the host's startup.
             services.GetCoordinatorClient(settings.State.Options.ClientKey);
-            states.Add(settings.State);
+            if (settings.State.Options.PartitionSource is not { } source)
+            {
+                states.Add(settings.State);
+                continue;
+            }
+            if (jobs.FirstOrDefault(other => other.Name.StartsWith($"{job.Name}/", StringComparison.Ordinal)) is { } nested)
+            {
+                throw new InvalidOperationException(
+                    $"Job \"{nested.Name}\" has a name that is reserved for the partitions of job \"{job.Name}\". Rename one of the jobs.");
+            }
+            states.Add(new PartitionedJob(settings.State, source, states, scopes, time, log));
         }
         return base.StartAsync(cancellationToken);
     }
@@ -142,14 +152,21 @@ internal sealed class JobRunner(
         await Task.WhenAll(_runs.Values);
     }
 
-    private async Task RunAsync(JobDefinition job, JobFollowers followers)
+    private Task RunAsync(JobDefinition job, JobFollowers followers) => states.Partitioned.FirstOrDefault(one => one.Name == job.Name) is { } partitioned
+        ? partitioned.RunAsync((state, tryRetire) => RunLoopAsync(job, state, followers, tryRetire), _stopping.Token)
+        : RunLoopAsync(job, states.Find(job.Name), followers, tryRetire: null);
+
+    private async Task RunLoopAsync(JobDefinition job, JobState state, JobFollowers followers, Func<bool>? tryRetire)
     {
-        JobState state = states.Find(job.Name);
         await Task.Yield();
+        ILogger jobLog = state.Partition?.Log ?? log;
         CoordinatorClient client = services.GetCoordinatorClient(state.Options.ClientKey);
         JobLoop loop = new(
             state, client, followers, work.Runs,
-            start => ExecuteAsync(new JobExecution(state, start, job.Create, scopes, time, log)), time, log);
+            start => ExecuteAsync(new JobExecution(state, start, job.Create, scopes, time, jobLog)), time, jobLog)
+        {
+            TryRetire = tryRetire,
+        };
         await loop.RunAsync(_stopping.Token);
     }
 

@@ -50,6 +50,9 @@ internal sealed class JobState(string name, ScheduledJobOptions options, JobSche
 
     public string Name { get; } = name;
 
+    /// <summary>The partition that the job runs for, or <see langword="null"/> if it has no partition source.</summary>
+    public JobPartition? Partition { get; init; }
+
     public ScheduledJobOptions Options => _options;
 
     public JobSchedule Schedule => _schedule;

@@ -8,10 +8,18 @@ namespace Coordinator.Hosting;
 internal sealed class JobStates
 {
     private readonly ConcurrentDictionary<string, JobState> _states = new(StringComparer.Ordinal);
+    private readonly ConcurrentQueue<PartitionedJob> _partitioned = [];
+
+    /// <summary>The jobs with a partition source. <see cref="All"/> contains a job for each partition.</summary>
+    public IEnumerable<PartitionedJob> Partitioned => _partitioned;
 
     public IEnumerable<JobState> All => _states.Values.OrderBy(state => state.Name, StringComparer.Ordinal);
 
     public JobState Find(string name) => _states[name];
 
     public void Add(JobState state) => _states[state.Name] = state;
+
+    public void Add(PartitionedJob job) => _partitioned.Enqueue(job);
+
+    public void Remove(string name) => _states.TryRemove(name, out _);
 }

@@ -35,8 +35,9 @@ internal static class JobTelemetry
         try
         {
             Delays.Record(Math.Max(delay.TotalSeconds, 0), JobOf(run));
-            Activity? span = Source.StartActivity($"job {run.Name}");
-            span?.SetTag("coordinator.job", run.Name);
+            Activity? span = Source.StartActivity($"job {NameOf(run)}");
+            span?.SetTag("coordinator.job", NameOf(run));
+            span?.SetTag("coordinator.job.partition", run.Partition);
             span?.SetTag("coordinator.job.scheduled_for", run.ScheduledFor.ToString("O"));
             span?.SetTag("coordinator.job.attempt", run.Attempt);
             span?.SetTag("coordinator.token", run.FencingToken);
@@ -71,5 +72,8 @@ internal static class JobTelemetry
         }
     }
 
-    private static KeyValuePair<string, object?> JobOf(JobRun run) => new("coordinator.job", run.Name);
+    private static KeyValuePair<string, object?> JobOf(JobRun run) => new("coordinator.job", NameOf(run));
+
+    /// <summary>Returns the job's name without the partition, so that all partitions share one time series.</summary>
+    private static string NameOf(JobRun run) => run.Partition is { } partition ? run.Name[..^(partition.Length + 1)] : run.Name;
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Coordinator.Client;
 using Coordinator.Contracts;
 using Coordinator.Hosting.Planning;
@@ -113,7 +114,22 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
     /// </summary>
     public string? ClientKey { get; set; }
 
+    /// <summary>Gets or sets the time between calls to the job's partition source, if it has one.</summary>
+    /// <value>From one second to one day. The default is 30 seconds.</value>
+    public TimeSpan PartitionRefreshInterval { get; set; } = PartitionSourceType.DefaultRefreshInterval;
+
     internal GuardedWorkScopes Scopes { get; } = new();
+
+    internal PartitionSourceType? PartitionSource { get; private set; }
+
+    /// <summary>Runs the job once for each name that a source lists, such as each tenant, at every due time.</summary>
+    /// <remarks>
+    /// Each name becomes a separate job, <c>JOB/NAME</c>, with its own lock, retries and history. A run reads the name
+    /// from <see cref="JobRun.Partition"/>. The source can list at most 5,000 names.
+    /// </remarks>
+    /// <typeparam name="TSource">The type of the source.</typeparam>
+    public void UsePartitionSource<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TSource>()
+        where TSource : class, IPartitionSource => PartitionSource = new PartitionSourceType(typeof(TSource));
 
     /// <inheritdoc/>
     public void BeginEachWith(Func<IServiceProvider, HoldingHandle, IDisposable> begin, Action<IServiceProvider>? check = null) =>
@@ -155,6 +171,8 @@ public sealed class ScheduledJobOptions : IGuardedWorkOptions
             yield return $"{nameof(RetryDelay)} is {RetryDelay}, but must be from 0 to 1 day.";
         if (SucceedsWithin <= TimeSpan.Zero || SucceedsWithin > MaxSuccess)
             yield return $"{nameof(SucceedsWithin)} is {SucceedsWithin}, but must be greater than 0 and at most {MaxSuccess.Days} days.";
+        if (PartitionSourceType.FindIntervalProblem(PartitionRefreshInterval) is { } interval)
+            yield return interval;
     }
 
     /// <summary>Returns the delay before the next retry, or <see langword="null"/> if no retry remains.</summary>

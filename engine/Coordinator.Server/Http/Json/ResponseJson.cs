@@ -21,6 +21,7 @@ namespace Coordinator.Server.Http;
 [JsonSerializable(typeof(HoldingResultJson)), JsonSerializable(typeof(InstanceListJson)), JsonSerializable(typeof(JobJson))]
 [JsonSerializable(typeof(JobPageJson)), JsonSerializable(typeof(JobResultJson)), JsonSerializable(typeof(LeaderEventJson))]
 [JsonSerializable(typeof(NewTokenJson)), JsonSerializable(typeof(PastHoldingPageJson)), JsonSerializable(typeof(ProblemJson))]
+[JsonSerializable(typeof(PartitionedServiceJson)), JsonSerializable(typeof(PartitionedServicePageJson))]
 [JsonSerializable(typeof(ProgressJson)), JsonSerializable(typeof(QuotaPageJson)), JsonSerializable(typeof(RejectionListJson))]
 [JsonSerializable(typeof(ReleaseJson)), JsonSerializable(typeof(ReleaseListJson)), JsonSerializable(typeof(SearchPageJson))]
 [JsonSerializable(typeof(SessionJson)), JsonSerializable(typeof(SessionPageJson)), JsonSerializable(typeof(SessionResultJson))]

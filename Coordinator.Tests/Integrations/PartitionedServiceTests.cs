@@ -1,0 +1,193 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using Coordinator.Client;
+using Coordinator.Hosting;
+using Coordinator.Testing;
+using Coordinator.Tests.Integrations.Jobs;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.Tests.Integrations;
+
+/// <summary>Tests partitioned services in hosts that use the test kit.</summary>
+public sealed class PartitionedServiceTests : JobTest
+{
+    private static readonly TimeSpan Settle = TimeSpan.FromSeconds(8);
+    private readonly string _service = $"orders/{Guid.NewGuid():N}";
+    private readonly ConcurrentDictionary<PartitionHandle, string> _running = new();
+    private Func<PartitionHandle, CancellationToken, Task> _work = (_, stopping) => Task.Delay(Timeout.Infinite, stopping);
+
+    [Fact]
+    public async Task Instances_share_the_partitions_and_a_stopping_instance_hands_over_before_it_exits()
+    {
+        ConcurrentQueue<HoldingHandle> guarded = [];
+        JobInstance one = await StartServiceAsync("one", Configure);
+        JobInstance two = await StartServiceAsync("two", Configure);
+        Assert.Equal((15, 15), (Count("one"), Count("two")));
+        Assert.Empty(_running.Keys.Except(guarded));
+        Assert.Equal([15, 15], Measure("coordinator.partition.owned"));
+        Assert.Equal(10, one.Log.Lines.Count(line => line is { Id: 4660, Level: LogLevel.Information }));
+
+        await one.StopAsync();
+        Assert.Equal(0, Count("one"));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+        Assert.Equal(30, Count("two"));
+        Assert.Null(await CheckAsync(two));
+        Assert.DoesNotContain(one.Log.Lines, line => line.Level >= LogLevel.Warning);
+
+        void Configure(PartitionedServiceOptions options)
+        {
+            options.PartitionCount = 30;
+            options.BeginEachWith((_, held) =>
+            {
+                guarded.Enqueue(held);
+                return new MemoryStream();
+            });
+        }
+    }
+
+    [Fact]
+    public async Task A_paused_instance_loses_its_partition_and_its_token_is_rejected()
+    {
+        JobInstance one = await StartServiceAsync("one", options => options.PartitionCount = 1);
+        await StartServiceAsync("two", options => options.PartitionCount = 1);
+        PartitionHandle former = Assert.Single(_running.Keys);
+        await Cluster.PauseHolderAsync(former, TimeSpan.FromSeconds(20));
+        await Cluster.AdvanceAsync(Settle);
+
+        TestFence fence = new();
+        Assert.True(fence.Admits(Assert.Single(_running.Keys).FencingToken));
+        Assert.False(fence.Admits(former.FencingToken));
+        Assert.Single(one.Log.Lines, line => line.Id == 4662);
+    }
+
+    [Fact]
+    public async Task A_source_adds_and_removes_partitions_and_removes_nothing_when_it_fails()
+    {
+        Tenants tenants = new("a", "b");
+        JobInstance one = await StartServiceAsync("one", options =>
+        {
+            options.UsePartitionSource<TenantSource>();
+            options.PartitionRefreshInterval = TimeSpan.FromSeconds(2);
+        }, services => services.AddSingleton(tenants));
+        tenants.Names = ["b", "c"];
+        await Cluster.AdvanceAsync(Settle);
+        Assert.Equal(["b", "c"], Names());
+
+        tenants.Names = [.. Enumerable.Range(0, 1000).Select(number => $"{number}".PadRight(901, 'x'))];
+        await Cluster.AdvanceAsync(Settle);
+        Assert.Equal(["b", "c"], Names());
+        Assert.Contains("more than the maximum of 900000 bytes", await CheckAsync(one), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_health_check_reports_partitions_beyond_the_maximum_until_an_instance_joins()
+    {
+        JobInstance one = await StartServiceAsync("one", options => (options.PartitionCount, options.MaxPartitionsPerInstance) = (3, 2));
+        Assert.Null(await CheckAsync(one));
+        await Cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+        Assert.Contains("Partitions without an owner: 1,", await CheckAsync(one), StringComparison.Ordinal);
+        Assert.Equal([1], Measure("coordinator.partition.unowned"));
+
+        await StartServiceAsync("two", options => options.PartitionCount = 3);
+        Assert.Null(await CheckAsync(one));
+    }
+
+    [Fact]
+    public async Task Reloads_change_the_count_and_disable_the_work_and_a_stuck_partition_blocks_only_itself()
+    {
+        _work = (partition, stopping) => partition.Name == "0" ? Work.UntilReportedAsync(null!, default) : Task.Delay(Timeout.Infinite, stopping);
+        using ConfigurationManager settings = new();
+        settings.AddInMemoryCollection([new("Service:PartitionCount", "2"), new("Service:StopTimeout", "2s")]);
+        JobInstance one = await StartWithAsync("one", services => Add(services, "one")
+            .ConfigureBackgroundWork(settings.GetSection("Work")).AddPartitionedService<Working>(_service, settings.GetSection("Service")));
+        await SetAsync("Service:PartitionCount", "3");
+        Assert.Equal(["0", "1", "2"], Names());
+        await SetAsync("Work:Enabled", "false");
+        Assert.Equal(["0"], Names());
+        Assert.EndsWith("although they were canceled: 1.", await CheckAsync(one), StringComparison.Ordinal);
+        await SetAsync("Work:Enabled", "true");
+        Assert.Equal(["0", "1", "2"], Names());
+        await SetAsync("Service:StopTimeout", "5s");
+        Assert.Single(one.Log.Lines, line => line.Id == 4242);
+
+        Task SetAsync(string key, string value)
+        {
+            settings[key] = value;
+            ((IConfigurationRoot)settings).Reload();
+            return Cluster.AdvanceAsync(Settle);
+        }
+    }
+
+    [Theory]
+    [InlineData(0, false, "PartitionCount is 0. Set it to a number from 1 to 20000")]
+    [InlineData(20_001, false, "PartitionCount is 20001.")]
+    [InlineData(4, true, "PartitionCount cannot be combined with UsePartitionSource.")]
+    public async Task Invalid_options_stop_the_host_from_starting(int count, bool hasSource, string message)
+    {
+        OptionsValidationException rejected = await Assert.ThrowsAsync<OptionsValidationException>(() => StartServiceAsync("one", options =>
+        {
+            options.PartitionCount = count;
+            if (hasSource)
+                options.UsePartitionSource<TenantSource>();
+        }));
+
+        Assert.StartsWith($"Partitioned service \"{_service}\": {message}", rejected.Message, StringComparison.Ordinal);
+    }
+
+    private static async Task<string?> CheckAsync(JobInstance instance) =>
+        (await instance.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["coordinator-partitions"]
+            is { Status: HealthStatus.Degraded } entry ? entry.Description : null;
+
+    private int Count(string instance) => _running.Values.Count(name => name == instance);
+
+    private string[] Names() => [.. _running.Keys.Select(partition => partition.Name).Order()];
+
+    private List<int> Measure(string gauge)
+    {
+        List<int> values = [];
+        using MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, self) =>
+        {
+            if (instrument.Name == gauge)
+                self.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<int>((_, value, tags, _) => values.AddRange(_service.Equals(tags[0].Value) ? [value] : Array.Empty<int>()));
+        listener.Start();
+        listener.RecordObservableInstruments();
+        return values;
+    }
+
+    private async Task<JobInstance> StartServiceAsync(string name, Action<PartitionedServiceOptions> configure, Action<IServiceCollection>? add = null)
+    {
+        JobInstance instance = await StartWithAsync(name, services =>
+        {
+            Add(services, name).AddPartitionedService<Working>(_service, configure);
+            add?.Invoke(services);
+        });
+        await Cluster.AdvanceAsync(Settle);
+        return instance;
+    }
+
+    private IServiceCollection Add(IServiceCollection services, string instance) =>
+        services.AddHealthChecks().AddCoordinatorPartitions().Services.AddSingleton<Func<PartitionHandle, CancellationToken, Task>>(async (partition, stop) =>
+        {
+            _running[partition] = instance;
+            try
+            {
+                await _work(partition, stop);
+            }
+            finally
+            {
+                _running.TryRemove(partition, out _);
+            }
+        });
+
+    internal sealed class Working(Func<PartitionHandle, CancellationToken, Task> work) : PartitionedService
+    {
+        protected override Task ExecuteAsync(PartitionHandle partition, CancellationToken stoppingToken) => work(partition, stoppingToken);
+    }
+}

@@ -1,0 +1,177 @@
+using Coordinator.Client;
+using Coordinator.Client.Partitions;
+using Coordinator.Contracts;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Coordinator.Hosting;
+
+/// <summary>
+/// Runs a <see cref="PartitionMember"/> while background work is enabled, and supplies its names and its work.
+/// Invariant: the runner ends only after all of its partitions have been handed over.
+/// </summary>
+internal sealed class PartitionedServiceRunner<TService>(
+    PartitionedServiceState state, IServiceProvider services, IServiceScopeFactory scopes, IHostApplicationLifetime lifetime,
+    LeadersStopping leaders, BackgroundWork work, TimeProvider time, ILogger log) : BackgroundService, IHostedLifecycleService
+    where TService : PartitionedService
+{
+    private readonly Lock _gate = new();
+    private readonly PartitionLogger _partitionLog = new(state.Name, time, log);
+    private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private LiveOptions<PartitionedServiceOptions>? _reloads;
+    private PartitionedServiceOptions? _options;
+    private CoordinatorClient? _client;
+
+    private PartitionedServiceOptions Current => _options!;
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        _reloads = new(services, state.Name, $"partitioned service \"{state.Name}\"", Apply, log);
+        Current.Scopes.Check(scopes);
+        _client = services.GetCoordinatorClient(Current.ClientKey);
+        if (Current.PartitionSource is { } source)
+            state.Source = new(state.Name, source, PartitionSet.MaxCount, FindNameProblem, scopes, time, log) { MaxBytes = PartitionSet.MaxBytes };
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Joins only now, so that an instance that fails to start takes no partitions from the others.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        _started.SetResult();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Hands over before any other hosted service stops, because the work might need those services.</summary>
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        leaders.Begin();
+        await StopAsync(cancellationToken);
+        if (state.Owned is > 0 and int owned)
+            PartitionLog.OutlastsHost(log, state.Name, owned);
+    }
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public override void Dispose()
+    {
+        _reloads?.Dispose();
+        base.Dispose();
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using IDisposable measured = PartitionTelemetry.Observe(state);
+        using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, lifetime.ApplicationStopping, leaders.Token);
+        List<Task> members = [];
+        try
+        {
+            await _started.Task.WaitAsync(stopping.Token);
+            while (true)
+            {
+                CancellationToken disabled = await work.WaitUntilEnabledAsync(stopping.Token);
+                stopping.Token.ThrowIfCancellationRequested();
+                members.RemoveAll(member => member.IsCompletedSuccessfully);
+                using CancellationTokenSource allowed = CancellationTokenSource.CreateLinkedTokenSource(stopping.Token, disabled);
+                // The next member does not wait for this one, so that a partition that ignores its cancellation blocks
+                // only itself.
+                PartitionMember member = new(_client!, state.Name, Current.Settings, WorkAsync, Report);
+                state.Members[member] = allowed.Token;
+                members.Add(RunAsync(member, allowed.Token));
+                Task names = SupplyNamesAsync(member, allowed.Token);
+                bool hasEnded = await Task.WhenAny(names, members[^1]) != names && !allowed.IsCancellationRequested;
+                await allowed.CancelAsync();
+                await names;
+                // A member ends on its own only after a bug or when the client is disposed.
+                if (hasEnded)
+                    break;
+            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The host is stopping.
+        }
+        await Task.WhenAll(members);
+    }
+
+    private async Task RunAsync(PartitionMember member, CancellationToken allowed)
+    {
+        try
+        {
+            await member.RunAsync(allowed);
+        }
+        finally
+        {
+            state.Members.TryRemove(member, out _);
+        }
+    }
+
+    /// <summary>Keeps the member's partitions up to date until the token is canceled.</summary>
+    private async Task SupplyNamesAsync(PartitionMember member, CancellationToken allowed)
+    {
+        if (state.Source is { } source)
+        {
+            await source.PollAsync(Current.PartitionRefreshInterval, member.SetNames, allowed);
+            return;
+        }
+        lock (_gate)
+            member.SetCount(Current.PartitionCount);
+        await Task.Delay(Timeout.InfiniteTimeSpan, time, allowed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+    }
+
+    private void Apply(PartitionedServiceOptions options)
+    {
+        lock (_gate)
+        {
+            if (_options is not null && FixedPartOf(options) != FixedPartOf(_options))
+            {
+                throw new OptionsValidationException(
+                    state.Name, typeof(PartitionedServiceOptions), [$"Changing an option other than {nameof(options.PartitionCount)} requires a restart."]);
+            }
+            bool isCountChanged = options.PartitionCount != _options?.PartitionCount;
+            _options = options;
+            foreach (PartitionMember member in isCountChanged ? state.Members.Keys : [])
+                member.SetCount(options.PartitionCount);
+        }
+
+        static (PartitionSettings, string?, TimeSpan, string?) FixedPartOf(PartitionedServiceOptions one) =>
+            (one.Settings, one.ClientKey, one.PartitionRefreshInterval, one.PartitionSource?.Name);
+    }
+
+    private string? FindNameProblem(string partition) => ResourceName.Problem(partition) ?? ResourceName.Problem(PartitionKeys.LockOf(state.Name, partition));
+
+    private async Task WorkAsync(PartitionHandle partition, CancellationToken stopping)
+    {
+        await using AsyncServiceScope scope = scopes.CreateAsyncScope();
+        TService service = scope.ServiceProvider.GetRequiredService<TService>();
+        using IDisposable guarded = Current.Scopes.Begin(scope.ServiceProvider, partition);
+        await service.RunAsync(partition, stopping);
+    }
+
+    private void Report(PartitionEvent reported)
+    {
+        PartitionTelemetry.Record(state.Name, reported);
+        switch (reported)
+        {
+            case PartitionEvent.Started started:
+                PartitionLog.Started(_partitionLog, started.Partition, state.Name, started.FencingToken);
+                break;
+            case PartitionEvent.Stopped { Reason: PartitionStopReason.Lost } lost:
+                PartitionLog.Lost(_partitionLog, lost.Partition, state.Name);
+                break;
+            case PartitionEvent.Stopped stopped:
+                PartitionLog.Stopped(_partitionLog, stopped.Partition, state.Name, stopped.Reason);
+                break;
+            case PartitionEvent.Failed failed:
+                PartitionLog.Failed(_partitionLog, failed.Exception, failed.Partition, state.Name);
+                break;
+            case PartitionEvent.IgnoresCancellation overdue:
+                PartitionLog.IsOverdue(_partitionLog, overdue.Partition, state.Name, Current.StopTimeout);
+                break;
+            case PartitionEvent.RequestFailed request:
+                PartitionLog.RequestFailed(_partitionLog, state.Name, request.Exception.Message);
+                break;
+        }
+    }
+}
