@@ -27,13 +27,25 @@ public sealed class HttpKeepAliveTests
     }
 
     [Fact]
-    public async Task A_keep_alive_fails_if_the_grants_cannot_be_confirmed()
+    public async Task A_keep_alive_succeeds_without_holdings_if_the_grants_cannot_be_read()
     {
         await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
         string session = await silo.CreateSessionAsync();
-        silo.Group.Querying = _ => Task.FromResult(new QueryAnswer { Error = ErrorCode.NoQuorum });
+        silo.Group.Querying = _ => Task.FromResult(new QueryAnswer { Error = ErrorCode.Overloaded });
 
-        (await silo.SendAsync("POST", $"/v1/sessions/{session}/keepalive")).AssertProblem(ErrorCode.OutcomeUnknown);
+        HttpReply response = await silo.SendAsync("POST", $"/v1/sessions/{session}/keepalive");
+
+        Assert.Equal((HttpStatusCode.OK, $$"""{"sessionId":"{{session}}","ttlSeconds":10}"""), (response.Status, response.Text.TrimEnd()));
+    }
+
+    [Fact]
+    public async Task A_keep_alive_reports_the_log_position_of_its_holdings()
+    {
+        await using HttpTestSilo silo = await HttpTestSilo.StartAsync();
+        string session = await silo.CreateSessionAsync();
+        silo.Group.Querying = _ => Task.FromResult(new QueryAnswer { Position = new Position { Index = 9876 }, Sessions = { new SessionInfo() } });
+
+        Assert.Equal("9876", (await silo.SendAsync("POST", $"/v1/sessions/{session}/keepalive")).Headers["X-Raft-Index"]);
     }
 
     private static async Task<string> HeldAsync(HttpTestSilo silo, string session)

@@ -67,33 +67,29 @@ internal sealed class SessionResource(CheckedGateway gateway, HttpInterfaceOptio
             return;
         KeepAliveAnswer response = await gateway.KeepAliveAsync(
             session.Group, session.Id, InterfaceServices.CallerOf(context), context.RequestAborted);
-        // Keep-alives are batched, and their responses contain no log position. Report the group's current log position
-        // instead. That position is at least as recent as the keep-alive.
+        // Keep-alives are batched, and their responses contain no log position. Report this server's log position,
+        // unless the read below returns one.
         HttpResponses.SetPositionHeaders(context, gateway.Gateways[session.Group].GetStatus());
         if (response.Error != ErrorCode.Ok)
         {
             await Problems.WriteAsync(context, response.Error, ErrorText.Of(response.Error));
             return;
         }
-        // Every response lists all remaining grants from a linearizable read. A holder therefore detects a loss even if
+        // Each response lists all remaining grants from a linearizable read. A holder therefore detects a loss even if
         // it misses a response or changes servers. The read is not charged to the request quota, because that quota
         // must never cause a lost lock.
         Query query = new() { GetSession = new GetSession { SessionId = session.Id } };
         QueryAnswer read = await gateway.QueryAsync(session.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted, isCounted: false);
-        if (read.Error == ErrorCode.Ok)
-        {
-            await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
-                gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs), Holdings: SessionJson.HoldingsOf(read.Sessions[0])));
-        }
-        else if (read.Error == ErrorCode.SessionNotFound)
+        HttpResponses.SetPositionHeaders(context, read.Position);
+        if (read.Error == ErrorCode.SessionNotFound)
         {
             await Problems.WriteAsync(context, read.Error, read.Message);
+            return;
         }
-        else
-        {
-            await Problems.WriteAsync(context, ErrorCode.OutcomeUnknown,
-                $"The session was renewed, but its grants could not be confirmed ({read.Error}). Send the keep-alive again.");
-        }
+        // The session was renewed even if the read failed. Omit the grants in that case, as earlier releases do.
+        await HttpResponses.WriteAsync(context, ResponseJson.Default.SessionResultJson, new(
+            gateway.SessionsOf(fields).Format(session.Id), JsonFormat.Seconds(response.TtlUs),
+            Holdings: read.Error == ErrorCode.Ok ? SessionJson.HoldingsOf(read.Sessions[0]) : null));
     }
 
     private async Task GetAsync(HttpContext context, RequestTarget target, (int Group, long Id) session)
