@@ -202,6 +202,23 @@ public sealed class ControlCommandsTests(ServedGroup group) : IClassFixture<Serv
     }
 
     [Fact]
+    public async Task Dry_runs_hide_the_old_and_new_values_of_a_Kubernetes_Secret()
+    {
+        string secret = FileOf("k8s.json", """{ "apiVersion": "v1", "kind": "Secret", "data": { "url": "bmV3" } }""", Encoding.Unicode);
+        string later = FileOf("later.json", """{ "kind": "other" }""", Encoding.UTF8);
+        await group.Client.Configuration.PutAsync("k8s/data/url", "b2xk");
+
+        string import = (await Program.AskAsync("config", "import", secret, later, "--prefix", "k8s/", "--dry-run")).Output;
+        string release = (await Program.AskAsync("config", "release", "k8s/", "--file", secret, "--dry-run", "--unchecked")).Output;
+
+        Assert.All([import, release], shown =>
+        {
+            Assert.Contains("- k8s/data/url = (hidden)\n", shown, StringComparison.Ordinal);
+            Assert.DoesNotMatch("bmV3|b2xk", shown);
+        });
+    }
+
+    [Fact]
     public async Task Likely_secrets_are_protected_in_listings_and_exported_files()
     {
         string file = FileOf("secret.json",

@@ -46,7 +46,7 @@ public sealed class ReleaseCommandsTests(ServedGroup group) : IClassFixture<Serv
         // from dropping an unrelated rollout when the script's own rollout changed nothing.
         Assert.Equal(1, (await RunAsync("config", "drop", "shell/", "--id", "0123456789ab")).Code);
         string id = (await group.Client.Configuration.FindReleaseAsync("shell/"))!.Id;
-        Assert.EndsWith("It had been published to all instances. Reverted: shell/Shop/Items\n",
+        Assert.EndsWith("It had been published to all instances. Reverted:\n  shell/Shop/Items\n",
             (await RunAsync("config", "drop", "shell/", "--id", id)).Output, StringComparison.Ordinal);
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shell/Shop/Items"))!.GetString());
         Assert.StartsWith("Nothing was changed", (await RunAsync("config", "drop", "shell/")).Output, StringComparison.Ordinal);

@@ -42,10 +42,10 @@ internal static class ReleaseCommands
                 DeletesOthers = parsed.GetValue(deletes),
                 Deletions = parsed.GetValue(unset) ?? [],
             };
-            IReadOnlyList<Setting> settings = await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
+            (IReadOnlyList<Setting> settings, bool hasSecret) = await ReadAsync(parsed.GetValue(files) ?? [], parsed.GetValue(encoding), options, cancelled);
             await using CoordinatorClient client = Connection.Open(parsed);
             if (parsed.GetValue(isDryRun))
-                return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, options, cancelled);
+                return await PreviewAsync(parsed, client, parsed.GetRequiredValue(prefix), settings, hasSecret, options, cancelled);
             SettingsRelease made = await client.Configuration.ReleaseAsync(
                 parsed.GetRequiredValue(prefix), settings, parsed.GetValue(first), options, cancelled);
             await CheckOutput.WarnAsync(made.Check);
@@ -122,9 +122,11 @@ internal static class ReleaseCommands
             }
             else if (wasPublished)
             {
+                string[] reverted = [.. release.Keys.Except(kept)];
                 Console.WriteLine(
-                    $"release {release.Id} was dropped. It had been published to all instances. "
-                    + $"Reverted: {Output.Printable(string.Join(", ", release.Keys.Except(kept).DefaultIfEmpty("nothing")))}");
+                    $"release {release.Id} was dropped. It had been published to all instances. Reverted:{(reverted.Length == 0 ? " nothing" : "")}");
+                foreach (string key in reverted)
+                    Console.WriteLine($"  {Output.Printable(key)}");
             }
             else
             {
@@ -189,24 +191,26 @@ internal static class ReleaseCommands
         return instances;
     }
 
-    private static async Task<IReadOnlyList<Setting>> ReadAsync(string[] files, string? encoding, ReleaseOptions options, CancellationToken cancelled)
+    private static async Task<(IReadOnlyList<Setting> Settings, bool HasSecret)> ReadAsync(
+        string[] files, string? encoding, ReleaseOptions options, CancellationToken cancelled)
     {
         if (files.Length == 0 && options.Deletions.Count == 0)
             throw new ArgumentException("Specify the changes with --file or --unset.");
-        IReadOnlyList<Setting> settings = files.Length == 0 ? [] : await TransferCommands.ReadAsync(files, encoding, cancelled);
+        (IReadOnlyList<Setting> settings, bool hasSecret) = await TransferCommands.ReadAsync(files, encoding, cancelled);
         // Empty input usually means that an earlier command in the pipeline failed.
         return options.DeletesOthers && settings.Count == 0
             ? throw new ArgumentException("No file contains a setting, so --delete would delete every key under the prefix. Use --unset instead.")
-            : settings;
+            : (settings, hasSecret);
     }
 
     private static async Task<int> PreviewAsync(
-        ParseResult parsed, CoordinatorClient client, string prefix, IReadOnlyList<Setting> settings, ReleaseOptions options, CancellationToken cancelled)
+        ParseResult parsed, CoordinatorClient client, string prefix, IReadOnlyList<Setting> settings, bool hasSecret, ReleaseOptions options,
+        CancellationToken cancelled)
     {
         // Show the changes first, because they help to understand a rejection.
         ReleasePreview preview = await client.Configuration.PreviewReleaseAsync(prefix, settings, options with { WithoutCheck = true }, cancelled);
         if (!Output.IsJson(parsed))
-            TransferCommands.Write(parsed, preview.Plan, isTrial: true);
+            TransferCommands.Write(parsed, preview.Plan, isTrial: true, hasSecret);
         if (!options.WithoutCheck)
             preview = await client.Configuration.PreviewReleaseAsync(prefix, settings, options, cancelled);
         await CheckOutput.WarnAsync(preview.Check);

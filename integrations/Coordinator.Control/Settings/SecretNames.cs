@@ -14,6 +14,12 @@ internal static partial class SecretNames
     public static bool Holds(string key, string? value) =>
         IsSecret(key) || (value is not null && (Credential().IsMatch(value) || NameInValue().Matches(value).Any(name => IsSecret(name.Value))));
 
+    /// <summary>
+    /// Returns whether a file contains a Kubernetes Secret. Its values are secret whatever their names are, and its
+    /// annotations can repeat them.
+    /// </summary>
+    public static bool HasKubernetesSecret(string file) => SecretKind().IsMatch(file);
+
     private static bool IsSecret(string name) => Fragment().IsMatch(name) || Word().IsMatch(WordStart().Replace(name, "_"));
 
     [GeneratedRegex(
@@ -28,6 +34,9 @@ internal static partial class SecretNames
         + @"|(?-i:(^|[/:])(Key|KEY)$)|[/:]keys[/:]\d+$|otlp\w*[-_./:]headers$|(db|pg|sql|user|admin|root|smtp|mail|redis|store|key)pass$|(?<![a-z])pass[-_.]",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Word();
+
+    [GeneratedRegex(@"""kind""\s*:\s*""Secret(List)?""")]
+    private static partial Regex SecretKind();
 
     [GeneratedRegex("(?<=[a-z0-9])(?=[A-Z])")]
     private static partial Regex WordStart();

@@ -33,7 +33,7 @@ internal static class TransferCommands
         import.SetAction(async (parsed, cancelled) =>
         {
             // Read all files before changing anything.
-            IReadOnlyList<Setting> settings = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
+            (IReadOnlyList<Setting> settings, bool hasSecret) = await ReadAsync(parsed.GetRequiredValue(files), parsed.GetValue(encoding), cancelled);
             // Empty input usually means that an earlier command in the pipeline failed.
             if (parsed.GetValue(deletes) && settings.Count == 0)
             {
@@ -54,7 +54,7 @@ internal static class TransferCommands
             if (!isTrial)
                 result = await client.Configuration.ImportAsync(prefix, settings, options with { IsTrial = false }, cancelled);
             await ActiveRollouts.WarnOfFolderAsync(client, prefix, cancelled);
-            Write(parsed, result, isTrial);
+            Write(parsed, result, isTrial, hasSecret);
             return ExitCode.Done;
         });
         return import;
@@ -103,8 +103,10 @@ internal static class TransferCommands
         return export;
     }
 
-    public static async Task<IReadOnlyList<Setting>> ReadAsync(string[] files, string? encoding, CancellationToken cancelled)
+    /// <summary>Reads and merges the files, and reports whether any of them contains a Kubernetes Secret.</summary>
+    public static async Task<(IReadOnlyList<Setting> Settings, bool HasSecret)> ReadAsync(string[] files, string? encoding, CancellationToken cancelled)
     {
+        bool hasSecret = false;
         List<Setting> settings = [];
         foreach (string file in files)
         {
@@ -115,24 +117,25 @@ internal static class TransferCommands
                     $"{file} is not valid UTF-8 or UTF-16 text (line {TextDecoder.LineOfProblem(content)}). "
                     + $"Save it in one of these encodings, or specify its encoding, for example --encoding windows-1252.");
             }
-            IReadOnlyList<Setting> read = SettingsFile.Parse(
-                InputText.Decode(content, encoding), file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
+            byte[] text = InputText.Decode(content, encoding);
+            hasSecret |= SecretNames.HasKubernetesSecret(TextDecoder.Decode(text) ?? "");
+            IReadOnlyList<Setting> read = SettingsFile.Parse(text, file == InputText.StandardInputName ? "standard input" : Path.GetFileName(file));
             // Reject setting names that have an empty segment before the files are merged. Merging would hide the empty
             // segment and collapse the sibling settings into one setting.
             if (read.FirstOrDefault(HasEmptySegment) is { } nameless)
                 throw new ArgumentException($"{file}: the setting \"{nameless.Path}\" cannot be stored because a segment of its name is empty.");
             if (files.Length == 1)
-                return read;
+                return (read, hasSecret);
             settings.AddRange(read);
         }
-        return SettingsOverrides.Merge(settings);
+        return (SettingsOverrides.Merge(settings), hasSecret);
     }
 
     // A JSON object with an empty path holds top-level members such as "//".
     private static bool HasEmptySegment(Setting setting) =>
         setting is not { Path: "", IsJson: true } && SettingPath.Split(SettingPath.Of(setting.Path)).Contains("");
 
-    public static void Write(ParseResult parsed, ImportResult result, bool isTrial)
+    public static void Write(ParseResult parsed, ImportResult result, bool isTrial, bool hidesValues)
     {
         if (Output.IsJson(parsed))
         {
@@ -142,9 +145,12 @@ internal static class TransferCommands
         foreach (SettingChange change in isTrial ? result.Changes : [])
         {
             if (change.Before is { } before)
-                ShownChange.WriteLine('-', change.Key, ShownEntry.Of(before).Listed);
+                ShownChange.WriteLine('-', change.Key, hidesValues ? SecretNames.Hidden : ShownEntry.Of(before).Listed);
             if (change.After is { } after)
-                ShownChange.WriteLine('+', change.Key, SecretNames.Holds(change.Key, after.Value) ? SecretNames.Hidden : ShownEntry.Shorten(after.Value));
+            {
+                bool isHidden = hidesValues || SecretNames.Holds(change.Key, after.Value);
+                ShownChange.WriteLine('+', change.Key, isHidden ? SecretNames.Hidden : ShownEntry.Shorten(after.Value));
+            }
         }
         Console.WriteLine(
             $"{result.Written.Count} {(isTrial ? "to write" : "written")}, {result.Deleted.Count} {(isTrial ? "to delete" : "deleted")}, "
