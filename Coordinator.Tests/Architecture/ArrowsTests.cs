@@ -130,7 +130,7 @@ public sealed class ArrowsTests
     {
         string solution = File.ReadAllText(Path.Combine(RepositoryRoot.Path, "Coordinator.sln"));
         string[] projects = [.. RepositoryRoot.Projects
-            .Concat(Directory.GetDirectories(Path.Combine(RepositoryRoot.Path, "samples")))
+            .Concat(Directory.GetDirectories(Path.Combine(RepositoryRoot.Path, "samples")).Where(folder => Directory.GetFiles(folder, "*.csproj").Length > 0))
             .Select(folder => Path.GetFileName(folder)!).Order()];
         Assert.NotEmpty(projects);
         // The sample's tests need a PostgreSQL server. scripts/packages starts one, and builds and runs them.
