@@ -114,6 +114,10 @@ internal sealed record StoredRelease
     /// <summary>Returns whether this rollout was read from the key of a draft's part.</summary>
     public bool IsPartAt(string key) => State == ReleaseState.Checking && ReleaseNames.SettingsOf(key) == PartKey("");
 
+    /// <summary>Returns whether a key stores a draft or a part of a draft.</summary>
+    public static bool IsDraftKey(string key) => ReleaseNames.IsRelease(key) && key.AsSpan(key.LastIndexOf('~')) is var end
+        && (end.StartsWith(CheckEnd, StringComparison.Ordinal) || end.StartsWith(PartEnd, StringComparison.Ordinal));
+
     /// <summary>Parses a stored rollout.</summary>
     /// <returns><see langword="null"/> if the entry is not a valid rollout or was written by a later version.</returns>
     public static StoredRelease? Read(ConfigEntry entry) => Read(entry.Key, entry.Value.Span);

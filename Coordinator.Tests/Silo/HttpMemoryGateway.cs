@@ -89,8 +89,9 @@ internal sealed class HttpMemoryGateway(int group = 0) : GroupGateway(group)
 
     public override async Task<CommandAnswer> ExecuteAsync(Command command, CancellationToken abandoned)
     {
-        // Clear the caller's identity, because these tests compare only the request itself.
+        // Clear the fields that the server adds, because these tests compare only the request itself.
         command.Identity = null;
+        command.AuditAction = AuditAction.None;
         Proposed.Enqueue(command);
         if (Executing is not null)
             return await Executing(command, abandoned);

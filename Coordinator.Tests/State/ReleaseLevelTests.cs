@@ -55,6 +55,25 @@ public sealed class ReleaseLevelTests
         Assert.Equal(ErrorCode.Ok, Apply(PolicyOf(Permission.Report)));
     }
 
+    [Fact]
+    public void Actions_and_clients_are_audited_only_from_level_11()
+    {
+        static Command Start(string client) => new()
+        {
+            Client = client,
+            AuditAction = AuditAction.StartRollout,
+            PutConfig = new PutConfig { Key = "~releases/app/~release" },
+        };
+        _group.Apply(Start("curl"));
+        Raise();
+        _group.Apply(Start("curl"));
+        _group.Apply(Start("invalid\n"));
+
+        Assert.Equal(
+            [("put", "~releases/app/~release", ""), ("start-rollout", "app/", "curl"), ("start-rollout", "app/", "")],
+            _group.Copy().State.Audit.Entries.Select(entry => (entry.Change.Action, entry.Change.Name, entry.SessionMetadata)));
+    }
+
     private static AccessPolicy PolicyOf(Permission permission) => new()
     {
         Enabled = true,

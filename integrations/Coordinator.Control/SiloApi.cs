@@ -25,6 +25,10 @@ internal sealed class SiloApi : IDisposable
     {
         _options = options.Validated();
         _http = SiloHttp.Open(_options);
+        // The audit log records this name. A header allows only ASCII, but the names of users and machines can have
+        // other characters.
+        _http.DefaultRequestHeaders.TryAddWithoutValidation("User-Agent", string.Concat(_options.ClientName.EnumerateRunes().Select(
+            character => character.Value is >= ' ' and <= '~' and not '%' ? character.ToString() : Uri.EscapeDataString(character.ToString()))));
     }
 
     public void Dispose() => _http.Dispose();

@@ -54,7 +54,7 @@ internal static class HttpBadInputTable
 
     public static readonly IReadOnlyDictionary<string, RouteInput> Routes = new Dictionary<string, RouteInput>
     {
-        ["GET /v1/releases"] = new("{}", [Prefix("prefix")]),
+        ["GET /v1/releases"] = new("{}", [Prefix("prefix"), Flag("values")]),
         ["POST /v1/releases"] = new("""{"prefix":"a/","changes":[{"put":"a/b","value":"1"}]}""",
             [Prefix("prefix"), Label("first"), List("changes"), Flag("unchecked"), Seconds("checkSeconds", ErrorCode.InvalidRequest, 300)],
             ("""{"prefix":"a/","changes":[{"put":"b","value":"1"}]}""", ErrorCode.InvalidName),
@@ -127,7 +127,7 @@ internal static class HttpBadInputTable
             [.. Page.Where(field => field.Name != "after"), Prefix("prefix"), Count("before"), Word("kind"), Time("at"), Time("from"), Time("to")],
             ("""{"name":"a","prefix":"a"}""", ErrorCode.InvalidRequest), ("""{"name":"a//b"}""", ErrorCode.InvalidName),
             ("""{"at":"2026-12-31T02:00:00Z","from":"2026-12-31T02:00:00Z"}""", ErrorCode.InvalidRequest)),
-        ["GET /v1/keys"] = new("{}", [.. Page, Prefix("prefix"), Text, Flag("folders"), Word("after")],
+        ["GET /v1/keys"] = new("{}", [.. Page, Prefix("prefix"), Text, Flag("folders"), Flag("values"), Word("after")],
             ("""{"text":"a","folders":true}""", ErrorCode.InvalidRequest)),
         ["GET /v1/partitions"] = Listing,
         ["GET /v1/partitions/{name}"] = new("{}", [.. Page, Prefix("after"), Word("unowned")]),

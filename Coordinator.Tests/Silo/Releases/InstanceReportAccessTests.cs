@@ -42,7 +42,7 @@ public sealed class InstanceReportAccessTests : IAsyncLifetime
         Assert.Equal("web (shop): It failed.", (await _server.Operator.FindReleaseAsync("app/"))!.Reason);
         JsonElement audited = (await _server.SendAsync("GET", "/v1/audit")).Json.GetProperty("changes").EnumerateArray().Last();
         Assert.Equal(
-            (Key, "releases (reported by shop)", "127.0.0.1"),
+            ("app/", "releases (reported by shop)", "127.0.0.1"),
             (audited.GetProperty("name").GetString(), audited.GetProperty("caller").GetString(), audited.GetProperty("address").GetString()));
     }
 

@@ -15,8 +15,6 @@ public sealed partial class CoordinationState
 
     internal AccessTokenTable AccessTokens { get; } = new();
 
-    internal AuditLog Audit { get; } = new();
-
     /// <summary>
     /// Checks a command against the access policy that is in effect when the command is applied, not when the command
     /// was proposed (safety rule 28).
@@ -92,7 +90,7 @@ public sealed partial class CoordinationState
         // Write an audit record even if the change disables the policy. This record must precede the audit records of
         // any sessions and keys that the new policy removes.
         if (policy.Enabled || IsRecorded(context))
-            Audit.Add(command.Identity, "", new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
+            Audit.Add(command.Identity, ClientOf(command, context), new AuditedChange("access-policy", "", before, policy.Version), context, policy.AuditKept);
         Access.Replace(policy);
         Quotas.Restart(this);
         if (policy.Enabled)
@@ -167,42 +165,4 @@ public sealed partial class CoordinationState
     /// </summary>
     private bool IsLeaseOfOther(string name, long leaseId, Command command) =>
         Holdings.FindLease(name, leaseId) is { } lease && !Access.IsOwn(lease.Lease!.Owner, command.Identity);
-
-    private OperationResult Recorded(OperationResult result, Command command, AuditedChange change, in ApplyContext context)
-    {
-        if (result.Error == ErrorCode.Ok)
-            Record(command, change, context);
-        return result;
-    }
-
-    /// <summary>
-    /// Returns whether changes are audited. Below feature level 10, they are audited only while a policy is enabled.
-    /// </summary>
-    private bool IsRecorded(in ApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
-
-    /// <summary>Audits the deletion of the keys that were bound to an ended session.</summary>
-    private void RecordKeysOf(Session session, long revisionBefore, in ApplyContext context)
-    {
-        if (Revision != revisionBefore && IsRecorded(context))
-            RecordKeys(new Identity { Name = session.Owner.Name, Operator = session.Owner.IsOperator }, session, revisionBefore, context);
-    }
-
-    /// <summary>Adds an audit record for each key that changed after a revision.</summary>
-    private void RecordKeys(Identity? who, Session? session, long revisionBefore, in ApplyContext context)
-    {
-        for (int i = Config.History.FirstAbove(revisionBefore); i < Config.History.Count; i++)
-        {
-            ConfigChange change = Config.History[i];
-            Audit.Add(
-                who, session?.Metadata ?? "",
-                new AuditedChange(change.After is null ? "delete" : "put", change.Key, change.Before?.Version ?? 0, change.After?.Version ?? 0),
-                context, Access.Policy.AuditKept);
-        }
-    }
-
-    private void Record(Command command, AuditedChange change, in ApplyContext context)
-    {
-        if (IsRecorded(context))
-            Audit.Add(command.Identity, Sessions.Find(command.SessionId)?.Metadata ?? "", change, context, Access.Policy.AuditKept);
-    }
 }

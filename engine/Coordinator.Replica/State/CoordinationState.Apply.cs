@@ -423,11 +423,8 @@ public sealed partial class CoordinationState
     {
         long revisionBefore = Revision;
         OperationResult result = ConfigCommands.Execute(command, session, context);
-        if (result.Error != ErrorCode.Ok || !IsRecorded(context))
-            return result;
-        if (command.CompactConfig is { } compact)
-            Record(command, new AuditedChange("compact", "", NewVersion: compact.Revision), context);
-        RecordKeys(command.Identity, session, revisionBefore, context);
+        if (result.Error == ErrorCode.Ok && IsRecorded(context))
+            RecordConfiguration(command, revisionBefore, context);
         return result;
     }
 

@@ -107,6 +107,12 @@ public static class FeatureLevels
     /// </summary>
     internal const int JobReruns = 11;
 
+    /// <summary>
+    /// The level from which the audit log records rollbacks and the steps of rollouts as actions, and describes the
+    /// client of a change that has no session.
+    /// </summary>
+    internal const int AuditedActions = 11;
+
     /// <summary>The level from which an operator can end the grace period of a restored group early.</summary>
     public const int HoldBackEnds = 10;
 

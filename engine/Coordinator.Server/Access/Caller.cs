@@ -32,6 +32,8 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
     /// </summary>
     public static readonly Caller Application = new(Orleans.Identity);
 
+    private const int MaxClientLength = 128;
+
     /// <summary>
     /// Whether rollouts show the client's own name, because the identity says nothing about the client.
     /// </summary>
@@ -42,6 +44,9 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
 
     /// <summary>The caller's network address, which is included in requests for the audit log.</summary>
     public string Address => identity.Address;
+
+    /// <summary>The caller's own description of its program, for the audit log. It can be empty.</summary>
+    public string Client { get; set; } = "";
 
     /// <summary>
     /// Whether the hosting application allows the caller only to read, regardless of the access policy.
@@ -111,6 +116,18 @@ internal sealed class Caller(Identity identity, Func<CancellationToken, Task<boo
 
     /// <summary>Returns whether the name is valid for an identity or a group.</summary>
     public static bool IsUsable(string name) => name.Length > 0 && ResourceName.LabelProblem(name) is null;
+
+    /// <summary>
+    /// Describes the program that sent a request by its <c>User-Agent</c> header, which can be percent-encoded. Only
+    /// browsers send an <c>Origin</c> header, and their user agents are too long to be useful.
+    /// </summary>
+    public static string ClientOf(HttpRequest request)
+    {
+        if (request.Headers.Origin.Count > 0)
+            return "web browser";
+        string agent = string.Concat(Uri.UnescapeDataString(request.Headers.UserAgent.ToString()).EnumerateRunes().Take(MaxClientLength));
+        return IsUsable(agent) ? agent : "";
+    }
 
     public static string AddressOf(HttpContext context) => Written(context.Connection.RemoteIpAddress) ?? "";
 

@@ -44,6 +44,9 @@ internal sealed class CheckedGateway(
     /// <inheritdoc cref="IsSecret(string)"/>
     public bool IsSecret(ConfigEntry entry) => _secrets.IsSecret(entry);
 
+    /// <summary>Returns whether a key is under a secret prefix, even if no encryption key is configured.</summary>
+    public bool HasSecretPrefix(string key) => options.SecretPrefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+
     /// <summary>Returns the number of watches that the identity has open on this silo.</summary>
     public int WatchesOf(string identity) => watches?.OpenOf(identity) ?? 0;
 
@@ -62,6 +65,9 @@ internal sealed class CheckedGateway(
         // identity.
         command.Caller = AccessRules.RecordedName(caller.Identity);
         command.Identity = caller.Identity;
+        // Describe the client only in commands that the audit log can record, to keep frequent log entries small.
+        command.Client = command is { SessionId: 0, CreateSession: null, AcquireLease: null, RenewLease: null, ReleaseLease: null } ? caller.Client : "";
+        command.AuditAction = command.RollBackConfig is null ? ReleaseRecords.StepOf(command) : AuditAction.Rollback;
         return RequestMetrics.MeasureAsync(
             RequestMetrics.Begin(), command.OperationCase,
             ExecuteCheckedAsync(requestedGroup, command, caller, isCounted, abandoned), response => response.Result.Error);
@@ -91,7 +97,7 @@ internal sealed class CheckedGateway(
                     ? await CheckedSettings.ValidateAsync(this, group, options.CheckedPrefixes, command, caller, abandoned)
                     : [];
                 Command proposed = ReleaseRecords.AreIn(command)
-                    ? await new ReleaseRecords(this, options.SecretPrefixes, caller, abandoned).CorrectAsync(command, group.Group)
+                    ? await new ReleaseRecords(this, caller, abandoned).CorrectAsync(command, group.Group)
                     : command;
                 CommandAnswer response = await group.ExecuteAsync(_secrets.Protect(proposed), abandoned);
                 rejections?.Note(caller, command.OperationCase, response.Result.Error);

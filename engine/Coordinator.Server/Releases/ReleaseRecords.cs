@@ -15,9 +15,44 @@ namespace Coordinator.Server.Releases;
 /// A stored record names the identity that created the rollout. It never contains the previous value of a secret, and
 /// contains the new value only until the rollout ends.
 /// </remarks>
-internal sealed class ReleaseRecords(CheckedGateway gateway, IReadOnlyList<string> secretPrefixes, Caller caller, CancellationToken abandoned)
+internal sealed class ReleaseRecords(CheckedGateway gateway, Caller caller, CancellationToken abandoned)
 {
     public static bool AreIn(Command command) => SecretValues.PutsOf(command).Any(put => ReleaseNames.IsRelease(put.Key));
+
+    /// <summary>
+    /// Returns the step of a rollout that a command performs. A command that differs from the steps of
+    /// <see cref="ReleaseFlow"/> has none, so the audit log lists all keys that it changes.
+    /// </summary>
+    public static AuditAction StepOf(Command command)
+    {
+        if (command.Transaction is not { Else.Count: 0, Then: [var first, ..] operations } || !ReleaseNames.IsRelease(KeyOf(first)))
+            return AuditAction.None;
+        if (operations.All(operation => StoredRelease.IsDraftKey(KeyOf(operation))
+            && (operation.Put is null || StateOf(operation) == ReleaseState.Checking)))
+        {
+            return AuditAction.DraftRollout;
+        }
+        if (StoredRelease.IsDraftKey(KeyOf(first)) || operations.Skip(1).Select(KeyOf).Any(key => key.Length == 0 || ReleaseNames.IsRelease(key)))
+            return AuditAction.None;
+        return StateOf(first) switch
+        {
+            ReleaseState.Out => AuditAction.StartRollout,
+            ReleaseState.Published => AuditAction.PublishRollout,
+            ReleaseState.Dropped => AuditAction.DropRollout,
+            _ => AuditAction.None,
+        };
+
+        static string KeyOf(ConfigOperation operation) => operation.Put?.Key ?? operation.Delete?.Key ?? "";
+
+        static ReleaseState? StateOf(ConfigOperation operation) => operation.Put is { } put ? StoredRelease.Read(put.Key, put.Value.Span)?.State : null;
+    }
+
+    /// <summary>
+    /// Returns whether a change has secret values. A change that lacks the previous value of an existing key was secret
+    /// when the rollout started.
+    /// </summary>
+    public static bool IsSecret(StoredChange change, CheckedGateway gateway) =>
+        change is { Revision: not 0, Before: null } || gateway.HasSecretPrefix(change.Key);
 
     /// <summary>
     /// Returns a corrected copy of the command. The original is not modified, because it may be sent again.
@@ -62,9 +97,7 @@ internal sealed class ReleaseRecords(CheckedGateway gateway, IReadOnlyList<strin
         && (next.State == ReleaseState.Dropped
             || (next.Secrets is null && stored.Changes.Zip(next.Changes).All(pair => StoredValue.AreEqual(pair.First.After, pair.Second.After))));
 
-    // A change that lacks the previous value of an existing key was secret when the rollout started.
-    private bool IsSecret(StoredChange change) => change is { Revision: not 0, Before: null }
-        || secretPrefixes.Any(prefix => change.Key.StartsWith(prefix, StringComparison.Ordinal));
+    private bool IsSecret(StoredChange change) => IsSecret(change, gateway);
 
     private StoredRelease WithoutSecrets(StoredRelease release) => release.State switch
     {

@@ -54,12 +54,19 @@ internal static class AuditCommand
             [
                 Text(change, "group"), Text(change, "number"), TimeText.OfJson(change["at"]),
                 string.Join(", ", new[] { Text(change, "caller"), Text(change, "sessionMetadata") }.Where(who => who.Length > 0)),
-                Text(change, "address"), Text(change, "action"), Text(change, "name"), $"{Text(change, "oldVersion")} → {Text(change, "newVersion")}",
+                Text(change, "address"), Text(change, "action"), Text(change, "name"), VersionsOf(change),
             ]);
             return ExitCode.Done;
         });
         return audit;
     }
+
+    private static string VersionsOf(JsonNode change) => (Text(change, "action"), Text(change, "oldVersion"), Text(change, "newVersion")) switch
+    {
+        ("rollback", _, var revision) => $"to revision {revision}",
+        (_, "0", "0") => "",
+        var (_, before, after) => $"{before} → {after}",
+    };
 
     private static void Write(ParseResult parsed, List<JsonNode> items, string[] columns, Func<JsonNode, IReadOnlyList<string>> row)
     {

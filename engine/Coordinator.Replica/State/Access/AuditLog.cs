@@ -20,8 +20,8 @@ internal readonly record struct AuditedChange(string Action, string Name, long O
 /// The wall-clock time, or 0 if none was recorded. The audit log's hash chain does not cover this value.
 /// </param>
 /// <param name="SessionMetadata">
-/// The metadata of the requesting session, which is the only information about an anonymous caller. The hash chain does
-/// not cover this value.
+/// The metadata of the requesting session, or the description of a client without a session. It is the only information
+/// about an anonymous caller. The hash chain does not cover this value.
 /// </param>
 internal sealed record AuditEntry(
     long Number, long EntryIndex, long AtUs, string Caller, string Address, AuditedChange Change, ByteString Hash, long UnixMs, string SessionMetadata)

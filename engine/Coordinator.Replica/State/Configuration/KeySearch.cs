@@ -26,9 +26,7 @@ internal static class KeySearch
                 break;
             }
             int slash = find.Folders ? key.IndexOf('/', find.Prefix.Length) : -1;
-            ConfigEntry entry = slash < 0
-                ? ConfigQueries.Describe(key, records.Current, keysOnly: true)
-                : new ConfigEntry { Key = key[..(slash + 1)] };
+            ConfigEntry entry = slash < 0 ? Describe(key, records.Current, find.MaxValueBytes) : new ConfigEntry { Key = key[..(slash + 1)] };
             if (key.Contains(find.Text, StringComparison.OrdinalIgnoreCase))
             {
                 if (!page.Takes(entry.CalculateSize()))
@@ -43,6 +41,14 @@ internal static class KeySearch
                 records = store.Records.From(Behind(entry.Key));
         }
         return response;
+    }
+
+    private static ConfigEntry Describe(string key, ConfigRecord record, int maxValueBytes)
+    {
+        ConfigEntry entry = ConfigQueries.Describe(key, record, keysOnly: maxValueBytes <= 0 || record.ValueSpan.Length > maxValueBytes);
+        if (maxValueBytes > 0)
+            entry.ValueBytes = record.ValueSpan.Length;
+        return entry;
     }
 
     /// <summary>

@@ -33,6 +33,8 @@ internal sealed class ConfigJson : JsonConverter<ConfigEntryJson>
             WriteState(writer, value.Sessions, entry, value.WithValue && !value.IsHidden);
         if (value.IsHidden)
             writer.WriteBoolean("secret", true);
+        else if (entry.HasValueBytes && !value.WithValue)
+            writer.WriteNumber("valueBytes", entry.ValueBytes);
         writer.WriteEndObject();
     }
 

@@ -36,8 +36,10 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
     {
         RequestFields fields = QueryString.Read(target.Query);
         string prefix = PrefixIn(fields);
+        bool withValues = fields.Flag("values") ?? false;
         await RespondAsync(context, fields, ResponseJson.Default.ReleaseListJson, async () =>
-            new((await FlowFor(context).ListAsync(prefix, context.RequestAborted)).Select(release => ToJson(release))));
+            new((await FlowFor(context).ListAsync(prefix, context.RequestAborted))
+                .Select(release => ToJson(release) with { Changes = withValues ? ChangesOf(release) : null })));
     }
 
     private async Task ReleaseAsync(HttpContext context, RequestTarget target)
@@ -151,6 +153,23 @@ internal sealed class ReleaseResource(CheckedGateway gateway, HttpInterfaceOptio
         release.Id, release.Prefix, release.State.ToString().ToLowerInvariant(), release.First, release.By,
         release.At.UtcDateTime.ToString("O", CultureInfo.InvariantCulture), release.Reason, release.Keys, kept, release.Check);
 
+    /// <summary>Returns the changes of a rollout, or null if it was dropped and therefore has no values.</summary>
+    private IEnumerable<ReleaseChangeJson>? ChangesOf(StoredRelease release) => release.State == ReleaseState.Dropped
+        ? null
+        : release.Changes
+            .Select(change => ReleaseRecords.IsSecret(change, gateway)
+                ? ToJson(new SecretChange(change.Key, IsNew: change.Revision == 0, IsDeletion: change.After is null))
+                : new ReleaseChangeJson(
+                    change.Key, KindOf(change.Before is null, change.After is null), change.Before?.Text, Base64Of(change.Before),
+                    change.After?.Text, Base64Of(change.After)))
+            .Concat(release.Secrets?.Select(ToJson) ?? []);
+
+    private static ReleaseChangeJson ToJson(SecretChange secret) => new(secret.Key, KindOf(secret.IsNew, secret.IsDeletion), Secret: true);
+
+    private static string KindOf(bool isNew, bool isDeletion) => isDeletion ? "delete" : isNew ? "add" : "update";
+
+    private static string? Base64Of(StoredValue? value) => value?.Bytes is { } bytes ? Convert.ToBase64String(bytes) : null;
+
     private static InstanceJson ToJson(InstanceSummary same) => new(
         same.Count, same.Names, same.Prefix, same.Labels, same.Revision,
         same.Releases.Select(release => new InstanceReleaseJson(release.Id, release.OnTrial, JsonFormat.OmitEmpty(release.Problem))));
@@ -160,7 +179,10 @@ internal sealed record ReleaseListJson(IEnumerable<ReleaseJson> Releases);
 
 internal sealed record ReleaseJson(
     string Id, string Prefix, string State, string? First, [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? By, string At,
-    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept, ReleaseCheck? Check);
+    string? Reason, IEnumerable<string> Keys, IEnumerable<string>? Kept, ReleaseCheck? Check, IEnumerable<ReleaseChangeJson>? Changes = null);
+
+internal sealed record ReleaseChangeJson(
+    string Key, string Kind, string? Before = null, string? BeforeBase64 = null, string? After = null, string? AfterBase64 = null, bool? Secret = null);
 
 internal sealed record InstanceListJson(IEnumerable<InstanceJson> Instances);
 

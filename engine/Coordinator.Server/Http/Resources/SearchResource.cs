@@ -14,6 +14,9 @@ internal sealed class SearchResource(CheckedGateway gateway)
     /// <summary>The time after which a search returns its partial results and a cursor to continue from.</summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(200);
 
+    /// <summary>The size of the largest value that /v1/keys returns. A larger value is reported by its size.</summary>
+    private const int MaxValueBytes = 512;
+
     public IReadOnlyList<HttpRoute> Routes =>
     [
         new("GET", "/v1/holdings", (context, target, _) => FindHoldingsAsync(context, target)),
@@ -47,15 +50,20 @@ internal sealed class SearchResource(CheckedGateway gateway)
             Prefix = fields.Text("prefix", ResourceName.PrefixProblem, ErrorCode.InvalidName),
             Text = fields.Text("text", ResourceName.LabelProblem, ErrorCode.InvalidRequest),
             Folders = fields.Flag("folders") ?? false,
+            MaxValueBytes = fields.Flag("values") is true ? MaxValueBytes : 0,
         };
         await SearchAsync(context, fields, find.Prefix, (from, limit) =>
         {
             (find.AfterKey, find.Limit) = (from.Name, limit);
             return new Query { FindKeys = find };
         }, response => response.Entries.Count, responses => new(Keys: responses.SelectMany(
-            response => response.Entries,
-            (response, entry) => new ConfigEntryJson(gateway.SessionsOf(response.Position), entry, WithValue: false, IsFolder: entry.Version == 0))));
+            response => response.Entries, (response, entry) => ToJson(gateway.SessionsOf(response.Position), entry))));
     }
+
+    // An entry has no size if the request did not ask for values, or if the leader runs a version that returns none.
+    private ConfigEntryJson ToJson(SessionIdFormat sessions, ConfigEntry entry) => new(
+        sessions, entry, WithValue: entry is { HasValueBytes: true, ValueBytes: <= MaxValueBytes },
+        IsHidden: entry.HasValueBytes && (gateway.IsSecret(entry) || gateway.HasSecretPrefix(entry.Key)), IsFolder: entry.Version == 0);
 
     /// <summary>
     /// Searches the Raft groups in order until the page of results is full or the time limit is reached. If the request
@@ -87,7 +95,8 @@ internal sealed class SearchResource(CheckedGateway gateway)
         {
             Query query = ask(next.Value, left);
             (query.Serializable, query.SeenIndex) = (isSerializable, seenIndex);
-            QueryAnswer response = await gateway.QueryAsync(next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted);
+            QueryAnswer response = await gateway.QueryAsync(
+                next.Value.Group, query, InterfaceServices.CallerOf(context), context.RequestAborted, showsSecrets: false);
             if (responses.Count == 0 && only is not null)
                 HttpResponses.SetPositionHeaders(context, response.Position);
             if (response.Error != ErrorCode.Ok)

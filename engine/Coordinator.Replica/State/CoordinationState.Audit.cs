@@ -1,0 +1,92 @@
+using Coordinator.Contracts;
+
+namespace Coordinator.Replica.State;
+
+/// <summary>The part of the replicated state that writes the audit records of applied commands.</summary>
+public sealed partial class CoordinationState
+{
+    internal AuditLog Audit { get; } = new();
+
+    private OperationResult Recorded(OperationResult result, Command command, AuditedChange change, in ApplyContext context)
+    {
+        if (result.Error == ErrorCode.Ok)
+            Record(command, change, context);
+        return result;
+    }
+
+    /// <summary>
+    /// Returns whether changes are audited. Below feature level 10, they are audited only while a policy is enabled.
+    /// </summary>
+    private bool IsRecorded(in ApplyContext context) => Access.IsEnabled || context.Level >= FeatureLevels.TimesOfDay;
+
+    /// <summary>Audits the deletion of the keys that were bound to an ended session.</summary>
+    private void RecordKeysOf(Session session, long revisionBefore, in ApplyContext context)
+    {
+        if (Revision == revisionBefore || !IsRecorded(context))
+            return;
+        var owner = new Identity { Name = session.Owner.Name, Operator = session.Owner.IsOperator };
+        RecordKeys(owner, session.Metadata, revisionBefore, omitsRollouts: false, context);
+    }
+
+    /// <summary>Audits a configuration command: first its action, if any, and then each key that it changed.</summary>
+    private void RecordConfiguration(Command command, long revisionBefore, in ApplyContext context)
+    {
+        AuditAction action = context.Level >= FeatureLevels.AuditedActions ? command.AuditAction : AuditAction.None;
+        string? step = action switch
+        {
+            AuditAction.StartRollout => "start-rollout",
+            AuditAction.PublishRollout => "publish-rollout",
+            AuditAction.DropRollout => "drop-rollout",
+            _ => null,
+        };
+        if (command.CompactConfig is { } compact)
+            Record(command, new AuditedChange("compact", "", NewVersion: compact.Revision), context);
+        else if (action == AuditAction.Rollback && command.RollBackConfig is { } rollBack)
+            Record(command, new AuditedChange("rollback", rollBack.Prefix, revisionBefore, rollBack.Revision), context);
+        else if (step is not null && FindChangedRollout(revisionBefore) is { } prefix)
+            Record(command, new AuditedChange(step, prefix), context);
+        RecordKeys(command.Identity, ClientOf(command, context), revisionBefore, step is not null || action == AuditAction.DraftRollout, context);
+    }
+
+    /// <summary>Returns the prefix of the rollout whose record changed after a revision, or null if none did.</summary>
+    private string? FindChangedRollout(long revisionBefore)
+    {
+        for (int i = Config.History.FirstAbove(revisionBefore); i < Config.History.Count; i++)
+        {
+            // The key of a record is the rollout folder, the prefix and "~release".
+            string key = Config.History[i].Key;
+            if (ReleaseNames.IsRelease(key) && ReleaseNames.SettingsOf(key) is var name && name.LastIndexOf('~') is >= 0 and var end)
+                return name[..end];
+        }
+        return null;
+    }
+
+    /// <summary>Adds an audit record for each key that changed after a revision.</summary>
+    /// <param name="omitsRollouts">Whether to skip the keys that store rollouts. Settings are always recorded.</param>
+    private void RecordKeys(Identity? who, string client, long revisionBefore, bool omitsRollouts, in ApplyContext context)
+    {
+        for (int i = Config.History.FirstAbove(revisionBefore); i < Config.History.Count; i++)
+        {
+            ConfigChange change = Config.History[i];
+            if (omitsRollouts && ReleaseNames.IsRelease(change.Key))
+                continue;
+            Audit.Add(
+                who, client,
+                new AuditedChange(change.After is null ? "delete" : "put", change.Key, change.Before?.Version ?? 0, change.After?.Version ?? 0),
+                context, Access.Policy.AuditKept);
+        }
+    }
+
+    private void Record(Command command, AuditedChange change, in ApplyContext context)
+    {
+        if (IsRecorded(context))
+            Audit.Add(command.Identity, ClientOf(command, context), change, context, Access.Policy.AuditKept);
+    }
+
+    /// <summary>
+    /// Returns the metadata of the command's session, or the command's own description of its client. An invalid
+    /// description is ignored, because a snapshot that contained it could not be loaded.
+    /// </summary>
+    private string ClientOf(Command command, in ApplyContext context) => Sessions.Find(command.SessionId)?.Metadata
+        ?? (context.Level >= FeatureLevels.AuditedActions && ResourceName.LabelProblem(command.Client) is null ? command.Client : "");
+}
