@@ -1,3 +1,4 @@
+using System.Globalization;
 using Coordinator.Contracts;
 using Coordinator.Replica.State;
 using Coordinator.Tests.State;
@@ -50,11 +51,29 @@ public sealed class ConsoleJobsTests(ChromiumFixture chromium) : IClassFixture<C
         await Expect(row).ToContainTextAsync("0 2 * * * Europe/Berlin");
         await Expect(row).ToContainTextAsync("in 4 h 59 min");
         await Expect(row).ToContainTextAsync("failed");
+        await Expect(row).ToContainTextAsync("SmtpException: no route to the mail server");
+        string nextRun = _now.AddHours(5).ToLocalTime().ToString("yyyy-MM-dd HH:mm:ss zzz", CultureInfo.InvariantCulture);
+        await Expect(row.Locator("time").First).ToHaveAttributeAsync("title", nextRun);
         await Expect(row).ToContainTextAsync("shop-7f9c/worker-1");
         await Expect(row.GetByRole(AriaRole.Img, new() { Name = "Last 2 runs: 1 succeeded, 1 failed" })).ToBeVisibleAsync();
 
         await page.GetByRole(AriaRole.Link, new() { Name = Billing }).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Recent runs" })).ToContainTextAsync("no route to the mail server");
+    }
+
+    [ChromiumFact]
+    public async Task A_failed_job_is_found_beyond_the_first_page()
+    {
+        for (int tenant = 100; tenant < 160; tenant++)
+            Schedule($"billing/tenant-{tenant}", "@daily", TimeSpan.FromHours(5));
+        Run("billing/tenant-159", hoursAgo: 6, RunOutcome.Failed, "<b>no printer</b>");
+        IPage page = await chromium.OpenAsync(new Uri(_silo.Address, "#/jobs"));
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(50);
+
+        await page.GetByLabel("Only failed jobs").CheckAsync();
+
+        await Expect(page.Locator("tbody tr")).ToHaveCountAsync(1);
+        await Expect(page.Locator("tbody tr")).ToContainTextAsync("<b>no printer</b>");
     }
 
     [ChromiumFact]

@@ -6,14 +6,14 @@ using static Microsoft.Playwright.Assertions;
 namespace Coordinator.Tests.Silo;
 
 /// <summary>
-/// Tests how the console shows and drops settings rollouts that are active for only some application instances.
+/// Tests how the console shows, drops and publishes rollouts that are active for only some application instances.
 /// </summary>
 [Trait("Category", "Long")]
 [Trait("Category", "Processes")]
 public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup group) : IClassFixture<ChromiumFixture>, IClassFixture<ServedGroup>
 {
     [ChromiumFact]
-    public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_with_a_button()
+    public async Task An_active_rollout_is_shown_with_its_status_and_can_be_dropped_or_published()
     {
         await group.Client.Configuration.PutAsync("shop/Shop/Items", "5");
         await using ShopApplication canary = await ShopApplication.StartAsync("shop", group.Address, "canary");
@@ -23,7 +23,8 @@ public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup g
 
         IPage page = await chromium.OpenAsync(new Uri($"{group.Address}/#/releases"));
         ILocator row = page.GetByRole(AriaRole.Row, new() { Name = "shop/" }).First;
-        await Expect(row).ToContainTextAsync("Shop/Items, Shop/Name");
+        await Expect(row).ToContainTextAsync("Shop/Items 5 → 6");
+        await Expect(row).ToContainTextAsync("Shop/Name not set → new");
         await Expect(row).ToContainTextAsync("canary");
         await Expect(row).ToContainTextAsync("1 of 1 healthy");
         await Expect(page.GetByRole(AriaRole.Table, new() { Name = "Instances" })).ToContainTextAsync("canary");
@@ -33,5 +34,13 @@ public sealed class ConsoleReleasesTests(ChromiumFixture chromium, ServedGroup g
 
         await Expect(row).ToContainTextAsync("dropped");
         Assert.Equal("5", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());
+
+        await group.Client.Configuration.ReleaseAsync("shop", [new("Shop:Items", "7")], first: "canary");
+        await row.GetByRole(AriaRole.Button, new() { Name = "Publish…" }).ClickAsync();
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("Shop/Items 5 → 7");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Publish rollout" }).ClickAsync();
+
+        await Expect(row).ToContainTextAsync("all instances");
+        Assert.Equal("7", (await group.Client.Configuration.GetAsync("shop/Shop/Items"))!.GetString());
     }
 }

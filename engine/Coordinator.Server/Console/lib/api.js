@@ -45,9 +45,9 @@ export function address(path, query = {}) {
 export const headers = extra => (token.get() ? { ...extra, Authorization: `Bearer ${token.get()}` } : { ...extra });
 
 /** Sends a request and returns the successful response. Throws a `Refusal` if the request fails. */
-export async function call(method, path, { query, body, headers: extra, signal } = {}) {
+export async function call(method, path, { query, body, headers: extra, signal, timeoutMs = PATIENCE_MS } = {}) {
   const patience = new AbortController();
-  const timer = setTimeout(() => patience.abort(), PATIENCE_MS);
+  const timer = setTimeout(() => patience.abort(), timeoutMs);
   const leave = () => patience.abort();
   signal?.addEventListener('abort', leave);
   try {

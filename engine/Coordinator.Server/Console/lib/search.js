@@ -12,16 +12,23 @@ const PAGE_MAX = 1000;
 export const searchHoldings = (query, wanted, signal, groups) =>
   search('v1/holdings', 'holdings', ['observe', 'hold'], query, wanted, signal, groups);
 
-export const searchKeys = (query, wanted, signal) => search('v1/keys', 'keys', ['read'], query, wanted, signal);
+/** The keys in which Coordinator stores rollouts and the state of partitioned services. */
+const INTERNAL = /^~releases\d*\/|\/~partitions\//;
+
+/** Omits internal keys, unless the prefix or the search text contains a tilde. */
+export function searchKeys(query, wanted, signal) {
+  const isShown = entry => `${query.prefix}${query.text}`.includes('~') || !INTERNAL.test(entry.folder ?? entry.key);
+  return search('v1/keys', 'keys', ['read'], query, wanted, signal, undefined, isShown);
+}
 
 /** Scheduled jobs, each with its past runs. */
-export const searchJobs = (query, wanted, signal, groups) =>
-  search('v1/jobs', 'jobs', ['observe'], { runs: 20, ...query }, wanted, signal, groups);
+export const searchJobs = (query, wanted, signal, groups, isShown) =>
+  search('v1/jobs', 'jobs', ['observe'], { runs: 20, ...query }, wanted, signal, groups, isShown);
 
 const KINDS = { keys: 'config', jobs: 'lock' };
 
 /** @returns { items, more } */
-async function search(path, name, permissions, query, wanted, signal, groups = [undefined]) {
+async function search(path, name, permissions, query, wanted, signal, groups = [undefined], isShown = () => true) {
   const items = new Map();
   const places = (await placesFor(permissions, KINDS[name] ?? query.kind, query.prefix ?? '')).flatMap(place =>
     place.prefix.includes('/') ? [place] : groups.map(group => ({ ...place, group })),
@@ -30,7 +37,7 @@ async function search(path, name, permissions, query, wanted, signal, groups = [
     let page = { [name]: [] };
     do {
       page = await read(path, { ...query, ...place, after: page.next ?? page[name].at(-1)?.name, limit: Math.min(PAGE_MAX, wanted) }, signal);
-      page[name].forEach(item => items.set(item.folder ?? item.key ?? `${item.kind}:${item.name}`, item));
+      page[name].filter(isShown).forEach(item => items.set(item.folder ?? item.key ?? `${item.kind}:${item.name}`, item));
       if (items.size >= wanted) return { items: [...items.values()], more: page.more || place !== places.at(-1) };
     } while (page.more);
   }

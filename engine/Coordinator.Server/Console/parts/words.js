@@ -1,7 +1,7 @@
 // Small elements shared by many pages: names, kinds, holders, indexes and notes.
 
 import { h } from '../lib/dom.js';
-import { moment, shorten } from '../lib/format.js';
+import { duration, moment, shorten } from '../lib/format.js';
 import { link } from '../lib/router.js';
 
 const TAIL = 7;
@@ -19,8 +19,12 @@ export const index = value => {
 
 export const kindTag = kind => h('span', { class: 'tag' }, kind);
 
+/** Renders a name that wraps after its separators, and within a word only if the word is very long. */
+export const wrapped = name =>
+  h('span', { class: 'wrapped' }, joined(name.match(/[^-/:._ ]{0,26}[-/:._ ]|.{1,26}/gsu) ?? [], null).map(part => part ?? h('wbr')));
+
 export const resourceLink = ({ kind, name }) =>
-  h('a', { href: link('held', kind, name), class: 'name', ...cut(name) }, shorten(name, NAME_MAX));
+  h('a', { href: link('held', kind, name), class: 'name', ...cut(name) }, wrapped(shorten(name, NAME_MAX)));
 
 /** Links to a session. The link text is the session's metadata, or its ID if it has no metadata. */
 export function sessionLink(id, metadata) {
@@ -38,8 +42,18 @@ export const holderOf = holder =>
 
 export const label = text => (text ? h('span', { class: 'label', ...cut(text) }, shorten(text, NAME_MAX)) : null);
 
-/** Renders a time, or nothing if no time was recorded. */
-export const when = time => time && h('time', { datetime: time }, moment(time));
+/** Renders a time, or nothing if no time was recorded. It wraps only between the date and the time of day. */
+export const when = time =>
+  time && h('time', { datetime: time }, h('span', null, moment(time).slice(0, 10)), ' ', h('span', null, moment(time).slice(11)));
+
+/** Renders a time as the given text, with the exact time on hover. */
+export const timeAs = (time, text) => h('time', { datetime: time, title: moment(time) }, text);
+
+/** Renders a past time relative to now, or nothing if no time was recorded. */
+export function ago(time) {
+  const seconds = Math.floor((Date.now() - new Date(time)) / 1000);
+  return time && timeAs(time, seconds < 1 ? 'just now' : `${duration(seconds < 60 ? seconds : seconds - (seconds % 60))} ago`);
+}
 
 /** Inserts a separator between items, for use in a sentence. */
 export const joined = (items, between = ', ') => items.flatMap((item, i) => (i > 0 ? [between, item] : [item]));

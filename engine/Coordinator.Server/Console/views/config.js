@@ -8,7 +8,8 @@ import { ask } from '../parts/dialog.js';
 import { everyMsOf, loadGroups } from '../parts/groups.js';
 import { rollBack } from '../parts/rollback.js';
 import { showMore, table } from '../parts/table.js';
-import { button, index, lacks, when } from '../parts/words.js';
+import { valueOf } from '../parts/values.js';
+import { ago, button, index, lacks, wrapped } from '../parts/words.js';
 
 const PAGE = 200;
 
@@ -30,7 +31,7 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
     watch: isOfOneGroup ? { path: 'v1/config', query: { watch: true, prefix } } : null,
     async load(signal) {
       if (!isOfOneGroup) groups = await loadGroups(signal);
-      return searchKeys({ prefix, text, folders: text === '' }, PAGE * pages, signal);
+      return searchKeys({ prefix, text, folders: text === '', values: true }, PAGE * pages, signal);
     },
     draw: ({ items, more }) => [
       h(
@@ -56,24 +57,25 @@ export function configView({ parts: [prefix = ''], query, refresh }) {
       ),
       table(
         'Keys',
-        ['Key', 'Type', '#Version', 'Modified', '#Revision'],
+        ['Key', 'Value', 'Type', '#Version', 'Modified', '#Revision'],
         items.map(entry =>
           entry.folder
             ? {
                 key: entry.folder,
                 class: 'folder',
-                cells: [h('a', { class: 'name', href: link('config', entry.folder) }, entry.folder.slice(prefix.length)), '', '', '', ''],
+                cells: [h('a', { class: 'name', href: link('config', entry.folder) }, wrapped(entry.folder.slice(prefix.length))), '', '', '', '', ''],
               }
             : {
                 key: entry.key,
                 cells: [
                   [
-                    h('a', { class: 'name', href: link('key', entry.key) }, text ? entry.key : entry.key.slice(prefix.length)),
+                    h('a', { class: 'name', href: link('key', entry.key) }, wrapped(text ? entry.key : entry.key.slice(prefix.length))),
                     entry.sessionId && h('span', { class: 'tag' }, 'bound to a session'),
                   ],
-                  entry.contentType,
+                  valueOf(entry),
+                  h('small', null, entry.contentType.split(';')[0]),
                   String(entry.version),
-                  when(entry.modifiedAt),
+                  ago(entry.modifiedAt),
                   index(entry.modifyRevision),
                 ],
               },

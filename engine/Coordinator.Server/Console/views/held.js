@@ -1,7 +1,7 @@
 // Lists resources of every kind that have holders or waiters. The server filters and pages the list.
 
 import { h } from '../lib/dom.js';
-import { duration, number } from '../lib/format.js';
+import { duration, number, plural } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { searchHoldings } from '../lib/search.js';
 import { everyMsOf, loadGroups } from '../parts/groups.js';
@@ -83,6 +83,12 @@ export function heldView({ query, refresh }) {
   };
 }
 
+/** The server omits some holders of a semaphore that has very many. Each of them has at least one permit. */
+function permitsOf({ holders, holdersLeftOut = 0, limit }) {
+  const used = holders.reduce((sum, holder) => sum + holder.permits, holdersLeftOut);
+  return h('small', { class: 'below' }, holdersLeftOut > 0 && used < limit && 'at least ', `${number(used)} of ${plural(limit, 'permit')} in use`);
+}
+
 function row(resource) {
   const [first, ...others] = resource.holders;
   const waiting = resource.waiters?.length ?? 0;
@@ -90,9 +96,9 @@ function row(resource) {
     key: `${resource.kind}:${resource.name}`,
     class: waiting > 0 ? 'busy' : null,
     cells: [
-      [resourceLink(resource), ' ', resource.kind !== 'lock' && kindTag(resource.kind)],
+      [resourceLink(resource), ' ', resource.kind !== 'lock' && kindTag(resource.kind), resource.kind === 'semaphore' && permitsOf(resource)],
       first
-        ? [holderOf(first), ' ', label(first.label), others.length > 0 && ` and ${others.length} more`]
+        ? [holderOf(first), ' ', label(first.label), others.length > 0 && ` and ${number(others.length + (resource.holdersLeftOut ?? 0))} more`]
         : h(
             'span',
             { class: 'quiet' },

@@ -7,7 +7,7 @@ import { link } from '../lib/router.js';
 import { jobActions, rerunAction } from '../parts/jobActions.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { table } from '../parts/table.js';
-import { facts, index, label } from '../parts/words.js';
+import { facts, index, label, when } from '../parts/words.js';
 import { lastRun, nextRun } from './jobs.js';
 
 export const jobView = ({ parts: [name], refresh }) => ({
@@ -50,7 +50,7 @@ const shown = (job, refresh) => [
       job.runs.map(run => ({
         key: run.token,
         cells: [
-          [h('time', { datetime: run.dueAt }, moment(run.dueAt)), run.attempt > 1 && ` (attempt ${run.attempt})`, origin(run)],
+          [when(run.dueAt), run.attempt > 1 && ` (attempt ${run.attempt})`, origin(run)],
           [outcome(run), ' ', label(run.message)],
           duration(run.tookSeconds),
           run.instance,

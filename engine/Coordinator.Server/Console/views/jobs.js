@@ -4,15 +4,19 @@ import { h } from '../lib/dom.js';
 import { duration, moment } from '../lib/format.js';
 import { link, replace } from '../lib/router.js';
 import { searchJobs } from '../lib/search.js';
-import { everyMsOf, groupsToAsk, loadGroups } from '../parts/groups.js';
+import { everyMsOf, loadGroups } from '../parts/groups.js';
 import { jobActions } from '../parts/jobActions.js';
 import { outcome, runsPicture } from '../parts/runs.js';
 import { showMore, table } from '../parts/table.js';
+import { ago, timeAs, wrapped } from '../parts/words.js';
 
 const PAGE = 50;
 
+/** The number of groups that are queried concurrently. */
+const LANES = 4;
+
 export function jobsView({ query, refresh }) {
-  const filter = { prefix: '', abandoned: '', ...query };
+  const filter = { prefix: '', abandoned: '', failed: '', ...query };
   let pages = 1,
     groups = 1;
   const change = changes => {
@@ -24,11 +28,12 @@ export function jobsView({ query, refresh }) {
   return {
     title: 'Jobs',
     get everyMs() {
-      return everyMsOf(groups, 4000);
+      // The search for failed jobs reads all jobs, so it is polled less often.
+      return everyMsOf(groups, filter.failed ? 15000 : 4000);
     },
     async load(signal) {
       groups = await loadGroups(signal);
-      return searchJobs(filter, PAGE * pages, signal, groupsToAsk(groups));
+      return loadJobs(filter, PAGE * pages, groups, signal);
     },
     draw: ({ items, more }) => [
       h(
@@ -41,15 +46,20 @@ export function jobsView({ query, refresh }) {
           placeholder: 'Filter by prefix',
           onInput: event => change({ prefix: event.target.value }),
         }),
-        h(
-          'label',
-          { class: 'check' },
-          h('input', {
-            type: 'checkbox',
-            checked: filter.abandoned === 'true',
-            onChange: event => change({ abandoned: event.target.checked ? 'true' : '' }),
-          }),
-          'Show unregistered jobs',
+        [
+          ['failed', 'Only failed jobs'],
+          ['abandoned', 'Show unregistered jobs'],
+        ].map(([name, title]) =>
+          h(
+            'label',
+            { class: 'check' },
+            h('input', {
+              type: 'checkbox',
+              checked: filter[name] === 'true',
+              onChange: event => change({ [name]: event.target.checked ? 'true' : '' }),
+            }),
+            title,
+          ),
         ),
       ),
       table(
@@ -57,15 +67,16 @@ export function jobsView({ query, refresh }) {
         ['Job', 'Next run', 'Last run', 'Last 20 runs', ''],
         items.map(job => ({
           key: job.name,
+          class: 'job',
           cells: [
-            [h('a', { href: link('jobs', job.name), class: 'name' }, job.name), h('small', { class: 'below' }, job.schedule)],
+            [h('a', { href: link('jobs', job.name), class: 'name' }, wrapped(job.name)), h('small', { class: 'below' }, job.schedule)],
             nextRun(job),
             lastRun(job),
             runsPicture(job),
             jobActions(job, refresh),
           ],
         })),
-        filter.prefix ? 'No jobs match the prefix.' : 'There are no scheduled jobs.',
+        filter.prefix || filter.failed ? 'No jobs match the filter.' : 'There are no scheduled jobs.',
       ),
       more &&
         showMore(() => {
@@ -74,6 +85,18 @@ export function jobsView({ query, refresh }) {
         }),
     ],
   };
+}
+
+const isFailure = run => ['failed', 'lost'].includes(run?.outcome);
+
+/** Queries every group, because the server lists the jobs of only one group in each request. */
+async function loadJobs({ failed, ...query }, wanted, groups, signal) {
+  const all = groups === 1 || query.prefix.includes('/') ? [undefined] : [...Array(groups).keys()];
+  const lanes = Array.from({ length: Math.min(LANES, all.length) }, (_, lane) => all.filter((_, i) => i % LANES === lane));
+  const isShown = job => failed !== 'true' || isFailure(job.runs[0]);
+  const pages = await Promise.all(lanes.map(lane => searchJobs(query, wanted, signal, lane, isShown)));
+  const jobs = [...new Map(pages.flatMap(page => page.items).map(job => [job.name, job])).values()];
+  return { items: jobs.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, wanted), more: jobs.length > wanted || pages.some(page => page.more) };
 }
 
 const below = (...text) => h('small', { class: 'below' }, text);
@@ -88,10 +111,9 @@ export function nextRun({ paused, pending, nextDueAt }) {
   if (waits) return waits;
   if (!nextDueAt) return h('span', { class: 'quiet' }, 'unknown');
   const seconds = (new Date(nextDueAt) - Date.now()) / 1000;
-  return [
-    h('time', { datetime: nextDueAt }, moment(nextDueAt)),
-    seconds >= 0 ? below(`in ${duration(seconds)}`) : h('small', { class: 'below late' }, `overdue by ${duration(-seconds)}`),
-  ];
+  return seconds >= 0
+    ? timeAs(nextDueAt, `in ${duration(Math.ceil(seconds))}`)
+    : h('span', { class: 'late' }, timeAs(nextDueAt, `overdue by ${duration(Math.ceil(-seconds))}`));
 }
 
 export function lastRun({ name, run, runs: [last] }) {
@@ -102,5 +124,11 @@ export function lastRun({ name, run, runs: [last] }) {
     ];
   }
   if (!last) return h('span', { class: 'quiet' }, 'never');
-  return [outcome(last), below(moment(last.startedAt ?? last.dueAt), `, took ${duration(last.tookSeconds)}`), below(last.instance)];
+  return [
+    outcome(last),
+    ' ',
+    ago(last.startedAt ?? last.dueAt),
+    last.message && h('small', { class: `below ${isFailure(last) ? 'failure' : ''}` }, last.message),
+    below(`took ${duration(last.tookSeconds)}`, last.instance && [' on ', wrapped(last.instance)]),
+  ];
 }

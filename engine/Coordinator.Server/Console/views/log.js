@@ -6,10 +6,11 @@ import { duration, moment, number, readMoment } from '../lib/format.js';
 import { mayAdminister, maySeeAll, maySeeSome, placesFor } from '../lib/rights.js';
 import { go, link } from '../lib/router.js';
 import { loadTail } from '../lib/tail.js';
+import { loadChanges, subjectOf, versionsOf } from '../parts/audit.js';
 import { groupPicker, groupsToAsk, loadGroups } from '../parts/groups.js';
 import { pastHoldings, who } from '../parts/past.js';
 import { table } from '../parts/table.js';
-import { button, index, kindTag, lacks, note, resourceLink, when } from '../parts/words.js';
+import { button, index, kindTag, lacks, note, resourceLink, when, wrapped } from '../parts/words.js';
 
 const SHOWN = 200;
 
@@ -18,20 +19,22 @@ const HOUR_MS = 3600000;
 /** `at` is available from feature level 10. */
 const whenOf = item => when(item.at) || `${duration(item.agoSeconds)} ago`;
 
+const originOf = ({ caller, sessionMetadata, address }) => [caller && sessionMetadata, address].filter(Boolean).join(', ');
+
 const LISTS = {
   changes: {
     title: 'Changes',
     lacks: () => lacks(mayAdminister(), 'administer'),
     hasTimes: true,
-    load: async (query, signal) => (await read('v1/audit', { ...query, order: 'newest', limit: SHOWN }, signal)).changes,
-    columns: ['Time', 'Caller', 'Action', 'Name', '#Version', '#Entry'],
+    load: (query, signal) => loadChanges(query, SHOWN, signal),
+    columns: ['Time', 'Caller', 'Action', 'Name', 'Version', '#Entry'],
     row: change => ({
       key: `${change.group} ${change.number}`,
       cells: [
         whenOf(change),
-        [change.caller || change.sessionMetadata || 'anonymous', ' ', h('small', null, change.address)],
-        change.action,
-        h('span', { class: 'name' }, change.name),
+        [wrapped(change.caller || change.sessionMetadata || 'anonymous'), h('small', { class: 'below' }, wrapped(originOf(change)))],
+        h('span', { class: 'action' }, change.action),
+        subjectOf(change),
         versionsOf(change),
         index(change.index),
       ],
@@ -81,14 +84,6 @@ const LISTS = {
     empty: 'This server has not rejected any requests since it started.',
   },
 };
-
-const versionOf = version => (version === 0 ? 'none' : index(version));
-
-/** For a forced release, `oldVersion` is the ID of the session that lost the resource. */
-function versionsOf({ action, oldVersion, newVersion }) {
-  if (action === 'force-release') return oldVersion > 0 && ['from session ', index(oldVersion)];
-  return newVersion > 0 ? [versionOf(oldVersion), ' → ', versionOf(newVersion)] : '';
-}
 
 /** Queries only the ranges that the caller can read, because the server rejects a listing that includes other names. */
 async function loadPast(query, signal) {

@@ -2,10 +2,11 @@
 
 import { read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { mayChangeCluster } from '../lib/rights.js';
 import { link } from '../lib/router.js';
 import { diff } from '../parts/diff.js';
 import { accessTabs } from '../parts/accessTabs.js';
-import { button, note } from '../parts/words.js';
+import { button, lacks, note } from '../parts/words.js';
 
 const textOf = ({ version, ...policy }) => JSON.stringify(policy, null, 2);
 
@@ -66,6 +67,7 @@ export function policyView({ redraw, refresh }) {
             value: text ?? textOf(policy),
             rows: Math.min(40, (text ?? textOf(policy)).split('\n').length + 2),
             spellcheck: 'false',
+            readOnly: !mayChangeCluster(),
             onInput: event => {
               text = event.target.value;
               set({ problem: null, done: null });
@@ -77,7 +79,11 @@ export function policyView({ redraw, refresh }) {
         h(
           'div',
           { class: 'actions' },
-          h('button', { type: 'submit', class: 'main', disabled: state.isBusy || text === null }, 'Apply policy'),
+          h(
+            'button',
+            { type: 'submit', class: 'main', disabled: state.isBusy || text === null || !mayChangeCluster(), title: lacks(mayChangeCluster(), 'administer') },
+            'Apply policy',
+          ),
           text !== null &&
             button('Discard changes', () => {
               text = null;

@@ -2,18 +2,27 @@
 
 import { call, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { moment, number, plural, shorten } from '../lib/format.js';
+import { number, plural, shorten } from '../lib/format.js';
 import { may, placesFor } from '../lib/rights.js';
 import { link } from '../lib/router.js';
 import { ask } from '../parts/dialog.js';
 import { everyMsOf, loadGroups } from '../parts/groups.js';
 import { table } from '../parts/table.js';
-import { button, index, lacks } from '../parts/words.js';
+import { allChanges, isAbridged, someChanges } from '../parts/values.js';
+import { ago, button, index, lacks, wrapped } from '../parts/words.js';
 
 const KEYS_SHOWN = 3;
 
-export function releasesView({ refresh }) {
+/** Before it publishes a rollout, the server waits up to 20 s for the instances to validate it again. */
+const PUBLISH_TIMEOUT_MS = 60000;
+
+export function releasesView({ redraw, refresh }) {
   let groups = 1;
+  const expanded = new Set();
+  const toggle = id => {
+    if (!expanded.delete(id)) expanded.add(id);
+    redraw();
+  };
   return {
     title: 'Rollouts',
     get everyMs() {
@@ -22,13 +31,13 @@ export function releasesView({ refresh }) {
     async load(signal) {
       groups = await loadGroups(signal);
       const places = await placesFor(['read'], 'config', '');
-      const all = async (path, name) => {
+      const all = async (path, name, query) => {
         const pages = await Promise.all(
-          places.map(async ({ prefix }) => (await call('GET', path, { query: { prefix }, signal })).json()),
+          places.map(async ({ prefix }) => (await call('GET', path, { query: { ...query, prefix }, signal })).json()),
         );
         return pages.flatMap(page => page[name]);
       };
-      const [releases, instances] = await Promise.all([all('v1/releases', 'releases'), all('v1/instances', 'instances')]);
+      const [releases, instances] = await Promise.all([all('v1/releases', 'releases', { values: true }), all('v1/instances', 'instances')]);
       return { releases: releases.sort(byState), instances };
     },
     draw: ({ releases, instances }) => [
@@ -38,15 +47,11 @@ export function releasesView({ refresh }) {
         releases.map(release => ({
           key: release.prefix,
           cells: [
-            settingsOf(release),
+            settingsOf(release, expanded.has(release.id), () => toggle(release.id)),
             liveFor(release),
             progress(release, instances),
-            [h('time', { datetime: release.at }, moment(release.at)), below(release.by)],
-            release.state !== 'dropped' &&
-              button('Drop…', () => drop(release).then(refresh), {
-                tone: release.state === 'out' ? 'danger' : '',
-                lacks: lacks(may('write', 'config', release.prefix), 'write'),
-              }),
+            [ago(release.at), below(release.by)],
+            release.state !== 'dropped' && actions(release, refresh),
           ],
         })),
         'There are no rollouts.',
@@ -58,7 +63,7 @@ export function releasesView({ refresh }) {
         instances.map((same, i) => ({
           key: `${same.prefix} ${same.revision} ${i}`,
           cells: [
-            h('a', { class: 'name', href: link('config', same.prefix) }, same.prefix || 'all settings'),
+            h('a', { class: 'name', href: link('config', same.prefix) }, wrapped(same.prefix || 'all settings')),
             number(same.count),
             same.labels.join(', '),
             index(same.revision),
@@ -79,16 +84,36 @@ const below = (...text) => h('small', { class: 'below' }, text);
 /** Sorts partial rollouts first, because they need a decision. */
 const byState = (a, b) => (b.state === 'out') - (a.state === 'out') || b.at.localeCompare(a.at);
 
-const settingsOf = ({ prefix, keys }) => [
-  h('a', { class: 'name', href: link('config', prefix) }, prefix || 'all settings'),
+const settingsOf = (release, isExpanded, toggle) => [
+  h('a', { class: 'name', href: link('config', release.prefix) }, wrapped(release.prefix || 'all settings')),
+  release.changes ? changesOf(release, isExpanded, toggle) : keysOf(release),
+];
+
+const changesOf = (release, isExpanded, toggle) => [
+  isExpanded ? allChanges(release) : someChanges(release),
+  isAbridged(release) && button(isExpanded ? 'Show less' : 'Show all changes', toggle, { tone: 'link' }),
+];
+
+/** A dropped rollout keeps only the names of its settings. */
+const keysOf = ({ prefix, keys }) =>
   below(
     keys
       .slice(0, KEYS_SHOWN)
       .map(key => shorten(key.slice(prefix.length), 40))
       .join(', '),
     keys.length > KEYS_SHOWN && ` and ${plural(keys.length - KEYS_SHOWN, 'other')}`,
-  ),
-];
+  );
+
+function actions(release, refresh) {
+  const denied = lacks(may('write', 'config', release.prefix), 'write');
+  const isActive = release.state === 'out';
+  return h(
+    'div',
+    { class: 'actions' },
+    isActive && button('Publish…', () => publish(release).then(refresh), { tone: 'main', lacks: denied }),
+    button('Drop…', () => drop(release).then(refresh), { tone: isActive ? 'danger' : '', lacks: denied }),
+  );
+}
 
 const liveFor = ({ state, first }) =>
   state === 'out'
@@ -110,6 +135,28 @@ function progress({ id, state, first, reason }, instances) {
     trying > 0 && below(`${number(trying)} in the trial period`),
   ];
 }
+
+const publish = release =>
+  ask({
+    title: 'Publish this rollout?',
+    body: [
+      h(
+        'p',
+        null,
+        'All instances that use ',
+        h('b', { class: 'name' }, release.prefix || 'these settings'),
+        ' validate the changes again, which can take 20 s. If every instance accepts the changes, all instances apply them.',
+      ),
+      allChanges(release),
+    ],
+    confirm: 'Publish rollout',
+    run: () =>
+      call('POST', 'v1/releases/publish', {
+        body: JSON.stringify({ prefix: release.prefix, id: release.id }),
+        headers: { 'Content-Type': 'application/json' },
+        timeoutMs: PUBLISH_TIMEOUT_MS,
+      }),
+  });
 
 const drop = release =>
   ask({

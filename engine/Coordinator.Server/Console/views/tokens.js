@@ -2,12 +2,15 @@
 
 import { call, read, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
+import { mayChangeCluster } from '../lib/rights.js';
 import { accessTabs } from '../parts/accessTabs.js';
 import { ask } from '../parts/dialog.js';
 import { table } from '../parts/table.js';
-import { button, index, note, when } from '../parts/words.js';
+import { button, index, lacks, note, when } from '../parts/words.js';
 
 const DAY_SECONDS = 86400;
+
+const denied = () => lacks(mayChangeCluster(), 'administer');
 
 export function tokensView({ redraw, refresh }) {
   /** The token that was just created. It is shown only once, because the cluster stores only its hash. */
@@ -53,7 +56,7 @@ export function tokensView({ redraw, refresh }) {
           '. Copy it now, because it is not shown again.',
           h('pre', { class: 'value', tabindex: 0, 'aria-label': 'Access token' }, made.token),
         ),
-      h('div', { class: 'actions' }, button('New token…', create)),
+      h('div', { class: 'actions' }, button('New token…', create, { lacks: denied() })),
       table(
         'Access tokens',
         ['Identity', 'Groups', 'Created', 'Created by', 'Expires', 'Note', '#ID', ''],
@@ -67,7 +70,7 @@ export function tokensView({ redraw, refresh }) {
             when(token.expiresAt) || 'never',
             token.note,
             index(token.tokenId),
-            h('span', { class: 'actions' }, button('Revoke…', () => end(token).then(refresh), { tone: 'danger' })),
+            h('span', { class: 'actions' }, button('Revoke…', () => end(token).then(refresh), { tone: 'danger', lacks: denied() })),
           ],
         })),
         'There are no access tokens.',
