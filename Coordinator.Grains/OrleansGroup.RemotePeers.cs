@@ -186,7 +186,9 @@ internal sealed partial class OrleansGroup
             bool isStopping = reported.Any(one => one.IsStopping) || (_silo.IsStopping && there.Any(_hostedPeers.ContainsKey));
             if (there.Count > 0 && !_others.IsListed(location))
                 _others.List(Members());
-            _others.Update(location, new SiloFacts { Stopping = isStopping }, [.. reported.Select(one => one.Fact)]);
+            // Clients are referred to this URL, so it must belong to the silo that receives forwarded requests.
+            string url = _remotePeers.GetValueOrDefault(PeerAt(location))?.Url ?? "";
+            _others.Update(location, new SiloFacts { Stopping = isStopping, Url = url }, [.. reported.Select(one => one.Fact)]);
         }
     }
 

@@ -41,8 +41,8 @@ public sealed record OrleansGroupOptions
     public IReadOnlyDictionary<string, string> Databases { get; init; } = new Dictionary<string, string>();
 
     /// <summary>
-    /// Gets the URL at which clients reach this silo over HTTP, for the status page, or <see langword="null"/> to
-    /// report none. This value differs between silos.
+    /// Gets the URL at which clients reach this silo over HTTP, or <see langword="null"/> to report none. The
+    /// status shows it, and busy clients move to it while this silo hosts the leader. It differs between silos.
     /// </summary>
     public string? Url { get; init; }
 

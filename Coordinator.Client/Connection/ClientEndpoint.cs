@@ -18,7 +18,8 @@ internal static class ClientEndpoint
 
     /// <summary>
     /// Returns the leader address that a server suggested, or <see langword="null"/> if the client must not connect to
-    /// that address. A server that is reached over TLS must not redirect the client to an address without TLS.
+    /// that address. A server that is reached over TLS must not redirect the client to an address without TLS. A
+    /// loopback address from a remote server refers to that server's machine, not to the client's.
     /// </summary>
     public static string? Hinted(string hint, string current)
     {
@@ -27,6 +28,8 @@ internal static class ClientEndpoint
         if (!hint.Contains("://", StringComparison.Ordinal))
             hint = $"{from.Scheme}://{hint}";
         if (!TryParse(hint, out Uri? to) || (from.Scheme == Uri.UriSchemeHttps && to.Scheme != Uri.UriSchemeHttps))
+            return null;
+        if (to.IsLoopback && !from.IsLoopback)
             return null;
         return to.GetLeftPart(UriPartial.Path).TrimEnd('/');
     }

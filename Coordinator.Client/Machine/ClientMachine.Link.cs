@@ -81,13 +81,12 @@ internal sealed partial class ClientMachine
     }
 
     /// <summary>
-    /// Whether an open operation prevents the client from switching its connection to the leader. A switch would affect
-    /// three kinds of operations. A watch would have to be replayed. A long-waiting acquire request could lose its
-    /// queue position. A non-idempotent request would get a different response when it is resent.
+    /// Whether an open operation prevents the client from switching its connection to the leader. Such a request is not
+    /// idempotent, so it would get a different response when it is resent. Watches resume at their positions, and
+    /// waiting acquire requests keep their places in the queue (safety rule 16).
     /// </summary>
-    private bool MustKeepConnection => _open.All.Any(operation =>
-        operation is StreamOperation { Caller: not null } or ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true }
-        || (operation is AcquireOperation { FirstSent: { } sent } && _clock.Monotonic - sent.Monotonic > TimeSpan.FromSeconds(1)));
+    private bool MustKeepConnection =>
+        _open.All.Any(operation => operation is ReleaseLeaseOperation { Lease: null } or ClusterOperation { IsChange: true });
 
     /// <summary>
     /// Switches to the new connection, which leads directly to the leader, as soon as the old connection has no

@@ -17,6 +17,12 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
     public const int MinForwarded = 100;
 
     /// <summary>
+    /// The count at which the client switches before the <see cref="Window"/> ends. The leader's throughput limits how
+    /// many clients can reach it at once.
+    /// </summary>
+    public const int MaxForwarded = 1000;
+
+    /// <summary>
     /// The minimum period over which forwarded requests are counted. Each client adds up to 50% of jitter, so that
     /// clients do not all reconnect at once after a leader change.
     /// </summary>
@@ -62,7 +68,7 @@ internal sealed class LeaderMove(MachineOptions options, MachineClock clock, Eff
             _forwarded = Math.Max(0, _forwarded - 1);
             return false;
         }
-        bool isOver = clock.Monotonic >= _windowEnd;
+        bool isOver = clock.Monotonic >= _windowEnd || _forwarded >= MaxForwarded;
         if (leader == _leader && !isOver)
         {
             _forwarded++;

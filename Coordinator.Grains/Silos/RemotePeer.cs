@@ -4,7 +4,8 @@ using Orleans.Runtime;
 namespace Coordinator.Grains;
 
 /// <summary>A peer on another silo, as reported by that silo.</summary>
+/// <param name="Url">The URL at which clients reach the silo, or an empty string if it has none.</param>
 /// <param name="IsStopping">
 /// Whether the silo is stopping, in which case leadership must not be transferred to the peer.
 /// </param>
-internal sealed record RemotePeer(SiloAddress Silo, bool IsStopping, GroupFact Fact);
+internal sealed record RemotePeer(SiloAddress Silo, string Url, bool IsStopping, GroupFact Fact);

@@ -145,12 +145,12 @@ internal sealed class RemotePeerReports(OrleansGroups silo)
 
     private RemotePeer? Best(PeerKey key) => _views
         .Where(view => view.Value.IsReached)
-        .Select(view => (view.Key, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
+        .Select(view => (view.Key, view.Value.Facts.Url, view.Value.Facts.Stopping, Fact: view.Value.Of(key)))
         // Skip reports without a state. Such a report means that the peer's grain is active but the peer is not running
         // yet.
         .Where(reported => reported.Fact is { State.Length: > 0 })
         .OrderByDescending(reported => reported.Fact!.Epoch)
-        .Select(reported => new RemotePeer(reported.Key, reported.Stopping, reported.Fact!))
+        .Select(reported => new RemotePeer(reported.Key, reported.Url, reported.Stopping, reported.Fact!))
         .FirstOrDefault();
 
     private sealed class View

@@ -109,11 +109,11 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void Starting_a_watch_cancels_a_pending_move_to_the_leader_server()
+    public void Starting_a_membership_change_cancels_a_pending_move_to_the_leader_server()
     {
         _host.AcquireNow();
         PutUntilItConnects(_host);
-        _host.Submit(new ElectionStream("leader"));
+        _host.Submit(new ClusterOperation(new ClusterRequest { RemovePeer = new RemovePeer() }));
         _host.Machine.Connected(_host.ConnectsBeside[0].Link, _host.Now);
         _host.Pass(TimeSpan.Zero);
         Assert.Equal([_host.ConnectsBeside[0].Link], _host.Disconnects);
@@ -137,21 +137,36 @@ public sealed class LeaderMoveTests
     }
 
     [Fact]
-    public void A_client_does_not_move_to_the_leader_server_if_it_rarely_writes_is_waiting_for_a_lock_or_has_a_watch()
+    public void A_client_that_rarely_writes_does_not_move_to_the_leader_server()
     {
-        (int waits, int watches) = (1, 2);
-        foreach (int kind in (int[])[0, waits, watches])
-        {
-            MachineHost host = new(0, 1, ["http://one"], followsLeader: true);
-            host.AcquireNow();
-            if (kind == waits)
-                host.StartAcquire(Timeout.InfiniteTimeSpan, "other");
-            else if (kind == watches)
-                host.Submit(new ElectionStream("leader"));
-            host.Sent.Clear();
-            PutThrough(host, TimeSpan.FromMinutes(2), Leader, TimeSpan.FromSeconds(kind == 0 ? 1 : 0.05));
-            Assert.Empty(host.ConnectsBeside);
-        }
+        _host.AcquireNow();
+        PutThrough(_host, TimeSpan.FromMinutes(2), Leader, TimeSpan.FromSeconds(1));
+        Assert.Empty(_host.ConnectsBeside);
+    }
+
+    [Fact]
+    public void A_very_busy_client_moves_before_the_window_ends()
+    {
+        _host.AcquireNow();
+        PutThrough(_host, TimeSpan.FromMilliseconds(LeaderMove.MaxForwarded + 10), Leader, TimeSpan.FromMilliseconds(1));
+        Assert.Single(_host.ConnectsBeside);
+    }
+
+    [Fact]
+    public void A_client_moves_to_the_leader_server_with_its_waits_and_watches()
+    {
+        _host.AcquireNow();
+        _host.StartAcquire(Timeout.InfiniteTimeSpan, "other");
+        long waiting = _host.Take().Command.RequestId;
+        _host.Submit(new ElectionStream("leader"));
+        _host.Sent.Clear();
+
+        PutUntilItConnects(_host);
+        Open(_host.ConnectsBeside[0].Link);
+        Welcome();
+
+        Assert.Equal(waiting, Assert.Single(_host.Sent, frame => frame.Command?.AcquireLock is not null).Command.RequestId);
+        Assert.Single(_host.Sent, frame => frame.Watch?.Election is not null);
     }
 
     [Fact]

@@ -339,6 +339,7 @@ public sealed class RetryTests
     [Theory]
     [InlineData("https://one", "http://leader:7400")]
     [InlineData("http://one", "ftp://leader")]
+    [InlineData("http://one", "http://127.0.0.1:7400")]
     [InlineData("http://one", "http://one/")]
     [InlineData("http://one", "no address at all")]
     public void An_insecure_invalid_or_redundant_leader_hint_is_not_followed(string endpoint, string hint)

@@ -1,4 +1,5 @@
 using Coordinator.Client;
+using Coordinator.Tests.Client;
 using Coordinator.Tests.EndToEnd.Chaos;
 using Xunit.Abstractions;
 
@@ -35,6 +36,40 @@ public abstract class ServingSilosScenario(ITestOutputHelper output)
                 Assert.Equal($"by {silo}", (await reader.Configuration.GetAsync("served"))?.GetString());
             }
         }
+    }
+
+    [Fact]
+    public async Task A_busy_client_moves_to_the_leader_server_and_keeps_its_place_in_a_queue()
+    {
+        const string name = "moving/lock";
+        using CancellationTokenSource timeout = new(TimeSpan.FromMinutes(3));
+        int leader = (await FindLeaderAsync()).Silo;
+        RecordedLog log = new();
+        await using CoordinatorClient busy = new(new CoordinatorClientOptions
+        {
+            Endpoints = [.. Silos.OrderBy(silo => silo == leader).Select(UrlOf)],
+            RequestTimeout = TimeSpan.FromMinutes(1),
+            SessionTtl = TimeSpan.FromMinutes(1),
+            LoggerFactory = log,
+        });
+        await using CoordinatorClient holder = Connect(), later = Connect();
+        await using LockHandle held = await holder.Locks.AcquireAsync(name);
+        Task<LockHandle> first = busy.Locks.AcquireAsync(name);
+        await UntilWaitingAsync(1);
+        Task<LockHandle> second = later.Locks.AcquireAsync(name);
+        await UntilWaitingAsync(2);
+
+        while (!log.Lines.Any(line => line.Text.StartsWith($"Connected to {UrlOf(leader)} ", StringComparison.Ordinal)))
+            await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => busy.Configuration.PutAsync("moving/key", "v", null, timeout.Token)));
+        await busy.Configuration.PutAsync("moving/key", "moved");
+        await held.ReleaseAsync();
+
+        Assert.Same(first, await Task.WhenAny(first, second).WaitAsync(timeout.Token));
+        await (await first).ReleaseAsync();
+        await (await second).ReleaseAsync();
+
+        Task UntilWaitingAsync(int waiters) => RunningCluster.UntilAsync(
+            async () => (await holder.Locks.DescribeAsync(name))?.Waiters.Count == waiters, $"{waiters} requests wait");
     }
 
     [Fact]

@@ -32,7 +32,11 @@ internal sealed class OtherSilos(
     /// </summary>
     public Guid ClusterId { get; set; }
 
-    public string UrlOf(string silo) => _listed.Urls.GetValueOrDefault(silo, "");
+    /// <summary>
+    /// Returns the URL at which clients reach the silo, as configured or else as reported, or an empty string.
+    /// </summary>
+    public string UrlOf(string silo) =>
+        _listed.Urls.GetValueOrDefault(silo) is { Length: > 0 } configured ? configured : _facts.GetValueOrDefault(silo).Url ?? "";
 
     /// <summary>Returns whether the silo is in the configured list of silos, which includes this silo.</summary>
     public bool IsListed(string silo) => _listed.Urls.ContainsKey(silo);
@@ -138,7 +142,7 @@ internal sealed class OtherSilos(
 
     private static ReportedFacts Of(SiloFacts facts, GroupFact[] own) => new(
         facts.ClusterId.Length == 16 ? new Guid(facts.ClusterId.Span) : Guid.Empty, facts.Stopping, facts.AllRun, facts.Server, facts.SupportedLevel,
-        facts.SecretKey, facts.Report, own);
+        facts.SecretKey, facts.Url, facts.Report, own);
 
     private GroupFact[] FactsOf(string silo) =>
         _facts.TryGetValue(silo, out ReportedFacts reported) && (ClusterId == Guid.Empty || reported.ClusterId == ClusterId) ? reported.Own : [];
@@ -146,7 +150,7 @@ internal sealed class OtherSilos(
     /// <summary>The latest report of one silo.</summary>
     /// <param name="Own">The status of that silo's peers of this group.</param>
     private readonly record struct ReportedFacts(Guid ClusterId,
-        bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, SiloReport? Report, GroupFact[] Own);
+        bool Stopping, bool AllRun, long Server, int SupportedLevel, uint SecretKey, string? Url, SiloReport? Report, GroupFact[] Own);
 
     private sealed class ListedSilos(string own, IReadOnlyList<ClusterMember> members)
     {
